@@ -17,21 +17,24 @@ import (
 )
 
 const (
-	// drip is the pause of a bad client between two bytes, and from one connection to the next at least.
-	drip = time.Second
-	// patience is how long a bad client leaves its answer unread before it looks whether it was cut off.
-	patience = writeLimit + 500*time.Millisecond
+	// byteInterval is a bad client's pause between two bytes. It is also the minimum time between
+	// two of its connections.
+	byteInterval = time.Second
+	// unreadTime is how long a bad client leaves its response unread before it checks whether the
+	// server has cut it off.
+	unreadTime = writeLimit + 500*time.Millisecond
 )
 
-// badKinds are what bad clients do; each does one. Of the first there are few: a list is work, however it is read.
+// badKinds are the behaviours of bad clients, of which each client has one. Only a few clients have
+// the first, because producing a list costs the server CPU time however the list is read.
 var badKinds = []struct {
 	name string
 	do   func(context.Context, *net.TCPConn) (cut bool)
 }{
 	{"unread answers", unread},
-	{"slow headers", func(ctx context.Context, c *net.TCPConn) bool { return dribble(ctx, c, 0) }},
+	{"slow headers", func(ctx context.Context, c *net.TCPConn) bool { return sendSlowly(ctx, c, 0) }},
 	{"slow bodies", func(ctx context.Context, c *net.TCPConn) bool {
-		return dribble(ctx, c, len(acquireLarge)-len(largeBody))
+		return sendSlowly(ctx, c, len(acquireLarge)-len(largeBody))
 	}},
 	{"half-closed", func(_ context.Context, c *net.TCPConn) bool {
 		return write(c, acquireSmall) == nil && c.CloseWrite() == nil && ended(c)
@@ -41,59 +44,67 @@ var badKinds = []struct {
 
 var healthz = harness.Request(http.MethodGet, "/healthz", "")
 
-// siege is what the orchestrator tells the bad clients: Conns of them connect to Addr; none let go.
-type siege struct {
+// badClientsOrder is the command for the process of the bad clients. It disconnects the current
+// clients, and then connects Conns new ones to Addr. Conns can be 0.
+type badClientsOrder struct {
 	Addr  string
 	Conns int
 }
 
-// toll is the answer, once all are connected or have let go: how often the server has cut off each kind since the last
-// siege began, and how many had a connection when it ended.
-type toll struct {
+// badClientsReport is the response to a badClientsOrder, and is sent once the new clients are
+// connected. It describes the clients of the previous order: how often the server has cut off each
+// kind, and how many had a connection at the end.
+type badClientsReport struct {
 	Cut  map[string]int
 	Held int
 }
 
-// besiege is the process of the bad clients. It ends with its standard input.
-func besiege(ctx context.Context) error {
-	leave := func() toll { return toll{} }
-	return harness.Obey(harness.Nothing{}, func(s siege) (toll, error) {
-		t := leave()
-		leave = lay(ctx, s)
+// runBadClients runs the process of the bad clients. It ends when its standard input is closed.
+func runBadClients(ctx context.Context) error {
+	disconnect := func() badClientsReport { return badClientsReport{} }
+	return harness.Obey(harness.Nothing{}, func(s badClientsOrder) (badClientsReport, error) {
+		t := disconnect()
+		disconnect = connectBadClients(ctx, s)
 		return t, nil
 	})
 }
 
-// lay returns when every client is connected. They come one after the other, and so does what they do later.
-func lay(ctx context.Context, s siege) (leave func() toll) {
+// connectBadClients returns when every client is connected. The clients start at staggered times,
+// so their later actions are staggered too.
+func connectBadClients(ctx context.Context, s badClientsOrder) (disconnect func() badClientsReport) {
 	ctx, cancel := context.WithCancel(ctx)
 	var mu sync.Mutex // guards t
-	t := toll{Cut: map[string]int{}}
+	t := badClientsReport{Cut: map[string]int{}}
 	var connected, clients sync.WaitGroup
+
 	for i := range s.Conns {
 		kind := badKinds[0]
 		if i%25 > 0 {
 			kind = badKinds[1+i%(len(badKinds)-1)]
 		}
+
 		connected.Add(1)
 		clients.Go(func() {
 			first := sync.OnceFunc(connected.Done)
 			defer first()
 			select {
 			case <-ctx.Done():
-			case <-time.After(drip * time.Duration(i) / time.Duration(s.Conns)):
+			case <-time.After(byteInterval * time.Duration(i) / time.Duration(s.Conns)):
 			}
+
 			for ctx.Err() == nil {
-				again := time.After(drip)
+				again := time.After(byteInterval)
 				conn, err := badDialer.DialContext(ctx, "tcp", s.Addr)
 				if tcp, ok := conn.(*net.TCPConn); err == nil && ok {
 					mu.Lock()
 					t.Held++
 					mu.Unlock()
+
 					stop := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Now()) })
 					first()
 					cut := kind.do(ctx, tcp)
 					stop()
+
 					mu.Lock()
 					if ctx.Err() == nil {
 						t.Held--
@@ -104,6 +115,7 @@ func lay(ctx context.Context, s siege) (leave func() toll) {
 					mu.Unlock()
 					_ = tcp.Close()
 				}
+
 				select {
 				case <-ctx.Done():
 				case <-again:
@@ -111,15 +123,16 @@ func lay(ctx context.Context, s siege) (leave func() toll) {
 			}
 		})
 	}
+
 	connected.Wait()
-	return func() toll {
+	return func() badClientsReport {
 		cancel()
 		clients.Wait()
 		return t
 	}
 }
 
-// badDialer makes connections for which the kernel keeps so little that a list does not fit.
+// badDialer makes connections with so little buffering in the kernel that a list does not fit.
 var badDialer = net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 	var failure error
 	err := c.Control(func(fd uintptr) {
@@ -142,15 +155,18 @@ func ended(c *net.TCPConn) bool {
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// dribble sends a request that never becomes complete, from its byte at on one by one.
-func dribble(ctx context.Context, c *net.TCPConn, at int) bool {
+// sendSlowly sends a request that never becomes complete. It sends the first at bytes together, and
+// the rest one at a time.
+func sendSlowly(ctx context.Context, c *net.TCPConn, at int) bool {
 	if write(c, acquireLarge[:at]) != nil {
 		return true
 	}
+
 	gone := make(chan bool, 1)
 	go func() { gone <- ended(c) }()
-	// Not all at one moment.
-	pause := time.NewTimer(time.Duration(rand.Int64N(int64(drip))))
+
+	// A random first pause keeps the clients from all sending at the same moment.
+	pause := time.NewTimer(time.Duration(rand.Int64N(int64(byteInterval))))
 	defer pause.Stop()
 	for ; ; at++ {
 		select {
@@ -161,23 +177,26 @@ func dribble(ctx context.Context, c *net.TCPConn, at int) bool {
 			return false
 		case <-pause.C:
 		}
+
 		if at < len(acquireLarge)-1 && write(c, acquireLarge[at:at+1]) != nil {
 			return <-gone
 		}
-		pause.Reset(drip)
+		pause.Reset(byteInterval)
 	}
 }
 
-// unread asks for a list and looks at the answer only when the server must have given up.
+// unread requests a list, and reads the response only when the server must have given up on sending it.
 func unread(ctx context.Context, c *net.TCPConn) bool {
 	if write(c, listPage) != nil {
 		return true
 	}
+
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(patience):
+	case <-time.After(unreadTime):
 	}
+
 	var answer bytes.Buffer
 	_, err := io.CopyN(&answer, c, unreadBytes)
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)

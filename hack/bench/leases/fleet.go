@@ -14,7 +14,8 @@ import (
 
 const (
 	fleetSize = 10_000
-	// smallPool is how many of the proxies are in the pool that gets exhausted: one lease each.
+	// smallPool is the number of proxies in the pool that gets exhausted. Each of them allows one
+	// lease.
 	smallPool       = 1000
 	verdictInterval = time.Second / 300
 	benchNamespace  = "crawl"
@@ -24,8 +25,9 @@ func keyOf(i int) types.NamespacedName {
 	return types.NamespacedName{Namespace: benchNamespace, Name: fmt.Sprintf("proxy-%06d", i)}
 }
 
-// newFleet returns n healthy proxies with 20 attributes each and room for limit leases each (0: no bound). The first
-// small of them are a pool of their own, with room for one.
+// newFleet returns n healthy proxies, each with 20 attributes and a maximum of limit leases, where
+// 0 means no maximum. The argument small says how many of them, from the start, form a separate
+// pool whose proxies allow one lease each.
 func newFleet(n, small int, limit int32) *fleet.Store {
 	store := fleet.NewStore()
 	for i := range n {
@@ -44,6 +46,7 @@ func newFleet(n, small int, limit int32) *fleet.Store {
 		for k := range 16 {
 			p.Attributes[fmt.Sprintf("attribute-%02d", k)] = fmt.Sprintf("value-%d", i%(k+2))
 		}
+
 		subject := p.Subject()
 		store.Apply(p)
 		store.SetVerdict(keyOf(i), fleet.Verdict{Subject: subject, Health: fleet.Healthy, Latency: latencyOf(i)})
@@ -55,8 +58,8 @@ func latencyOf(i int) time.Duration {
 	return 5*time.Millisecond + time.Duration(i*7919%997)*100*time.Microsecond
 }
 
-// judge changes verdicts until ctx ends.
-func judge(ctx context.Context, store *fleet.Store) {
+// changeVerdicts changes verdicts until ctx ends.
+func changeVerdicts(ctx context.Context, store *fleet.Store) {
 	tick := time.NewTicker(verdictInterval)
 	defer tick.Stop()
 	for step := 0; ; step++ {
@@ -69,7 +72,8 @@ func judge(ctx context.Context, store *fleet.Store) {
 	}
 }
 
-// changeVerdict makes another proxy unhealthy in each even step, and healthy again with a new latency in the step after it.
+// changeVerdict makes another proxy unhealthy in each even step, and healthy again with a new
+// latency in the step after it.
 func changeVerdict(store *fleet.Store, step int) {
 	key := keyOf(step / 2 * 7919 % store.Len())
 	v := store.Get(key).Verdict

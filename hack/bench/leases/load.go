@@ -12,19 +12,20 @@ import (
 
 // The operations of a load.
 const (
-	opNone    = "none"    // background alone
-	opPair    = "pair"    // acquire and release; two calls of the reference
+	opNone    = "none"    // send only the background lists
+	opPair    = "pair"    // acquire and release, which is compared with opTwice
 	opTwice   = "twice"   // two calls of the reference
-	opAcquire = "acquire" // acquire and remember
-	opRelease = "release" // release what opAcquire remembers, all of it
-	opHold    = "hold"    // acquire from the small pool, for good
-	opRefused = "refused" // acquire from the small pool and be refused
-	opList    = "list"    // one page
+	opAcquire = "acquire" // acquire and keep the lease
+	opRelease = "release" // release all leases that opAcquire has kept
+	opHold    = "hold"    // acquire from the small pool and never release
+	opRefused = "refused" // acquire from the small pool and expect a rejection
+	opList    = "list"    // list one page
 )
 
-// order is what the orchestrator tells the load generator: Conns connections do Op over and over, in a closed loop for
-// For or Count times, whichever comes first; with Rate, in an open loop with that many a second. Lists a second are
-// asked for beside it.
+// order is the command for the load generator. Conns connections repeat Op until the time For has
+// passed or they have done it Count times. They run in a closed loop, or, if Rate is set, in an
+// open loop with that many operations a second. In the background, the generator requests Lists
+// lists a second.
 type order struct {
 	Addr  string
 	Op    string
@@ -36,8 +37,8 @@ type order struct {
 	Lists float64
 }
 
-// result tells how much was done in how long. Latencies are those of the first calls of the operations in an open loop,
-// Bytes the size of the answers to them.
+// result says how many operations were done in how much time. Latencies has the time of the first
+// call of each operation in an open loop. Bytes is the size of the response to a first call.
 type result struct {
 	Ops       int64
 	Took      time.Duration
@@ -52,13 +53,13 @@ type generator struct {
 	kept []string
 }
 
-// generate obeys orders until standard input ends.
+// generate executes orders until standard input ends.
 func generate(ctx context.Context) error {
 	g := &generator{conns: map[string][]*harness.Conn{}}
 	return harness.Obey(harness.Nothing{}, func(o order) (result, error) { return g.run(ctx, o) })
 }
 
-// connected returns n connections to addr, those of earlier orders first.
+// connected returns n connections to addr. It reuses those of earlier orders.
 func (g *generator) connected(ctx context.Context, addr string, n int) ([]*harness.Conn, error) {
 	for len(g.conns[addr]) < n {
 		c, err := harness.Dial(ctx, addr)
@@ -75,10 +76,12 @@ func (g *generator) run(ctx context.Context, o order) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, o.For)
 	defer cancel()
 	beside := make(chan error, 1)
 	go func() { beside <- list(ctx, conns[0], o.Lists) }()
+
 	l := newLoop(o, g)
 	var workers sync.WaitGroup
 	errs := make([]error, 1+o.Conns)
@@ -86,6 +89,7 @@ func (g *generator) run(ctx context.Context, o order) (result, error) {
 		workers.Go(func() { errs[1+i] = l.work(ctx, c) })
 	}
 	workers.Wait()
+
 	if o.Op == opNone {
 		<-ctx.Done()
 	}
@@ -99,6 +103,7 @@ func list(ctx context.Context, c *harness.Conn, rate float64) error {
 	if rate <= 0 {
 		return nil
 	}
+
 	tick := time.NewTicker(time.Duration(float64(time.Second) / rate))
 	defer tick.Stop()
 	for {

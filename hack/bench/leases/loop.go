@@ -12,16 +12,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// loop is one order being carried out by several connections.
+// loop executes one order on several connections.
 type loop struct {
 	order
 	g     *generator
 	start time.Time
-	// due are the arrivals of an open loop, since start.
+	// due has the arrival times of an open loop, relative to start.
 	due  []time.Duration
 	next atomic.Int64
 
-	mu        sync.Mutex // guards what follows, and g.kept
+	mu        sync.Mutex // guards the fields below, and g.kept
 	latencies []time.Duration
 	ops       int64
 	bytes     int
@@ -32,7 +32,9 @@ func newLoop(o order, g *generator) *loop {
 	if o.Op == opRelease {
 		l.Count = int64(len(g.kept))
 	}
-	// The same arrivals for both servers, independent of each other like those of many clients.
+
+	// Both servers get the same arrivals. The arrivals are independent of each other, like those of
+	// many clients.
 	r := rand.New(rand.NewPCG(1, o.Seed))
 	for at := 0.0; o.Rate > 0 && at < o.For.Seconds(); at += r.ExpFloat64() / o.Rate {
 		l.due = append(l.due, time.Duration(at*float64(time.Second)))
@@ -47,7 +49,7 @@ func (l *loop) result() result {
 	return result{Ops: l.ops, Took: time.Since(l.start), Latencies: l.latencies, Bytes: l.bytes}
 }
 
-// work does operations on c until the order is carried out.
+// work performs operations on c until the order is complete.
 func (l *loop) work(ctx context.Context, c *harness.Conn) error {
 	w := worker{loop: l, Conn: c}
 	defer func() {
@@ -58,6 +60,7 @@ func (l *loop) work(ctx context.Context, c *harness.Conn) error {
 		l.g.kept = append(l.g.kept, w.kept...)
 		l.bytes = max(l.bytes, w.bytes)
 	}()
+
 	for i := l.next.Add(1) - 1; l.Op != opNone && ctx.Err() == nil; i = l.next.Add(1) - 1 {
 		if l.Count > 0 && i >= l.Count || l.Rate > 0 && i >= int64(len(l.due)) {
 			return nil
@@ -69,12 +72,14 @@ func (l *loop) work(ctx context.Context, c *harness.Conn) error {
 	return nil
 }
 
-// arrival waits for the i-th operation and returns since when it has been due. How late the generator's own timer is, with
-// a connection waiting, is not held against the server.
+// arrival waits until the i-th operation is due, and returns the time from which its latency
+// counts. If the connection was free in time, a delay of the generator's own timer does not count
+// against the server.
 func (l *loop) arrival(i int64) time.Time {
 	if l.Rate <= 0 {
 		return time.Now()
 	}
+
 	due := l.start.Add(l.due[i])
 	wait := time.Until(due)
 	if wait <= 0 {
@@ -84,7 +89,7 @@ func (l *loop) arrival(i int64) time.Time {
 	return time.Now()
 }
 
-// worker is what one connection does and finds out.
+// worker holds one connection and its results.
 type worker struct {
 	*loop
 	*harness.Conn
@@ -97,7 +102,7 @@ type worker struct {
 const (
 	largeBody = `{"selector":{"pool":"large"},"namespace":"crawl","ttlSeconds":300,"target":"shop.example","prefer":"latency"}`
 	smallBody = `{"selector":{"pool":"small"},"namespace":"crawl","ttlSeconds":300,"target":"shop.example","prefer":"latency"}`
-	// holdBody takes what nobody gives back during the measurement.
+	// holdBody asks for a lease that lasts for the whole measurement, and that is never released.
 	holdBody = `{"selector":{"pool":"small"},"namespace":"crawl","ttlSeconds":3600,"target":"shop.example","prefer":"latency"}`
 	listPath = "/v1/proxies?limit=500"
 )
@@ -109,7 +114,7 @@ var (
 	listPage     = harness.Request(http.MethodGet, listPath, "")
 )
 
-// operate does one operation; the first call counts since from.
+// operate performs one operation. The latency of its first call is measured from the time from.
 func (w *worker) operate(ctx context.Context, from time.Time, i int64) error {
 	var err error
 	switch w.Op {
@@ -127,10 +132,12 @@ func (w *worker) operate(ctx context.Context, from time.Time, i int64) error {
 	if err != nil {
 		return err
 	}
+
 	if w.Rate > 0 {
 		w.latencies = append(w.latencies, time.Since(from))
 	}
 	w.ops, w.bytes = w.ops+1, w.Body.Len()
+
 	switch w.Op {
 	case opTwice:
 		return w.Call(acquireLarge, http.StatusCreated)
@@ -148,8 +155,8 @@ func (w *worker) operate(ctx context.Context, from time.Time, i int64) error {
 	return nil
 }
 
-// hold takes a lease of the small pool, and asks again while it is refused and ctx lasts: the last proxy with room may be
-// the one that judge has just made unhealthy.
+// hold acquires a lease in the small pool, and retries after a rejection until ctx ends. The last
+// proxy with a free slot may be the one that changeVerdicts has just made unhealthy.
 func (w *worker) hold(ctx context.Context) error {
 	for {
 		err := w.Call(acquireHeld, http.StatusCreated)

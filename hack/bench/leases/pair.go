@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/election"
 )
 
-// servePair is the process with two equal APIs that have short timeouts. It responds to each command with its CPU time so far.
+// servePair runs the process with two equal APIs that have short timeouts. It responds to each
+// command with its CPU time so far.
 func servePair(ctx context.Context) error {
 	var addrs [2]string
 	for i := range addrs {
@@ -27,15 +28,16 @@ func servePair(ctx context.Context) error {
 		if addrs[i], err = listen(ctx, "besieged", store, ledger, leading, referenceList{}); err != nil {
 			return err
 		}
-		go judge(ctx, store)
+		go changeVerdicts(ctx, store)
 	}
+
 	return harness.Obey(addrs, func(harness.Nothing) (time.Duration, error) { return harness.CPUTime(), nil })
 }
 
 // apiPair controls the process of servePair.
 type apiPair struct {
-	process           *harness.Role
-	besieged, control pairedAPI
+	process            *harness.Role
+	disturbed, control pairedAPI
 }
 
 // pairedAPI is one API of a pair, with its own load generator.
@@ -45,7 +47,7 @@ type pairedAPI struct {
 }
 
 // pairTurn holds the p99 of an acquire on each API during one turn, and the CPU time of their process.
-type pairTurn struct{ besiegedP99, controlP99, cpu time.Duration }
+type pairTurn struct{ disturbedP99, controlP99, cpu time.Duration }
 
 // startPair starts the processes, and exhausts the small pool of both APIs.
 func startPair(ctx context.Context) (*apiPair, error) {
@@ -55,12 +57,15 @@ func startPair(ctx context.Context) (*apiPair, error) {
 		return nil, err
 	}
 	p := &apiPair{process: process}
-	// The setup has its own generator, because an API may close its idle connections before the first turn.
+
+	// The setup has its own generator, because an API may close its idle connections before the
+	// first turn.
 	setup, err := start(ctx, "load")
 	if err != nil {
 		return nil, err
 	}
-	for i, api := range []*pairedAPI{&p.besieged, &p.control} {
+
+	for i, api := range []*pairedAPI{&p.disturbed, &p.control} {
 		api.addr = addrs[i]
 		if err := setup.Tell(order{Addr: api.addr, Op: opHold, Conns: clients, Count: smallPool, For: time.Minute}, &result{}); err != nil {
 			return nil, err
@@ -78,9 +83,10 @@ func (p *apiPair) turn(seed uint64) (t pairTurn, _ error) {
 	if err := p.process.Tell(harness.Nothing{}, &before); err != nil {
 		return t, err
 	}
+
 	var both errgroup.Group
 	both.Go(func() (err error) {
-		t.besiegedP99, err = p.besieged.p99(seed)
+		t.disturbedP99, err = p.disturbed.p99(seed)
 		return err
 	})
 	both.Go(func() (err error) {
@@ -90,23 +96,24 @@ func (p *apiPair) turn(seed uint64) (t pairTurn, _ error) {
 	if err := both.Wait(); err != nil {
 		return t, err
 	}
+
 	err := p.process.Tell(harness.Nothing{}, &after)
 	t.cpu = after - before
 	return t, err
 }
 
 func (p *apiPair) end() error {
-	return errors.Join(p.besieged.load.End(), p.control.load.End(), p.process.End())
+	return errors.Join(p.disturbed.load.End(), p.control.load.End(), p.process.End())
 }
 
 func (a pairedAPI) p99(seed uint64) (time.Duration, error) {
-	o := order{Addr: a.addr, Op: opPair, Conns: clients, For: siegeTurn, Rate: siegeRate, Seed: seed, Lists: listsPerSecond}
+	o := order{Addr: a.addr, Op: opPair, Conns: clients, For: turnLength, Rate: goodClientRate, Seed: seed, Lists: listsPerSecond}
 	var r result
 	if err := a.load.Tell(o, &r); err != nil {
 		return 0, err
 	}
 	if len(r.Latencies) == 0 {
-		return 0, fmt.Errorf("no lease was acquired in %s", siegeTurn)
+		return 0, fmt.Errorf("no lease was acquired in %s", turnLength)
 	}
 	return harness.P99(r.Latencies), nil
 }

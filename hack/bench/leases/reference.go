@@ -1,8 +1,9 @@
 package main
 
-// FROZEN. This file is what the lease API is measured against: net/http and encoding/json as everybody would write it,
-// with nothing to decide and nothing to remember. A change here changes what every figure means, so there is none:
-// neither to make it faster nor to make it slower, but for what the API's own answers come to hold.
+// FROZEN. This file is the reference that the lease API is compared with. It uses net/http and
+// encoding/json in the usual way, and has no logic and no state. A change here would change the
+// meaning of every figure, so do not make it faster or slower. Change it only to match new fields
+// in the API's own responses.
 
 import (
 	"encoding/json"
@@ -10,7 +11,7 @@ import (
 	"sync/atomic"
 )
 
-// referenceBody has the members of a request for a lease.
+// referenceBody has the fields of a request for a lease.
 type referenceBody struct {
 	Selector    map[string]string `json:"selector"`
 	Namespace   string            `json:"namespace"`
@@ -20,7 +21,7 @@ type referenceBody struct {
 	WaitSeconds int64             `json:"waitSeconds"`
 }
 
-// referenceProxy, referenceLease and referenceList have the members of the API's answers.
+// referenceProxy, referenceLease and referenceList have the fields of the API's responses.
 type referenceProxy struct {
 	Namespace           string            `json:"namespace"`
 	Name                string            `json:"name"`
@@ -62,7 +63,7 @@ type referenceList struct {
 	Continue string           `json:"continue,omitempty"`
 }
 
-// reference answers with leases and lists that were made beforehand.
+// reference responds with leases and lists that were prepared in advance.
 func reference(leases []referenceLease, list referenceList) http.Handler {
 	var next atomic.Uint64
 	mux := http.NewServeMux()

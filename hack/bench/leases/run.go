@@ -11,30 +11,33 @@ import (
 
 const (
 	runs = 5
-	// clients is how many connections lease at one time, crowd how many do when a pool is exhausted.
-	clients, crowd = 16, 2000
-	// crowdTurns is how often the crowd asks crowdCalls times for what it gets, and as often for what it does not.
-	crowdTurns, crowdCalls = 4, 2 * crowd
-	listsPerSecond         = 5
-	marshalTimes           = 50
-	// turns is how often each server has its turn in an open loop.
+	// clients is the usual number of connections that acquire leases at once. manyClients is their
+	// number when a pool is exhausted.
+	clients, manyClients = 16, 2000
+	// refusalTurns is how many turns have granted requests, and also how many have rejected ones.
+	// Each turn has refusalCalls requests.
+	refusalTurns, refusalCalls = 4, 2 * manyClients
+	listsPerSecond             = 5
+	marshalTimes               = 50
+	// turns is how many turns each server has in an open loop.
 	turns = 8
-	// Each server is loaded for cpuRun in a run of lease_cpu_ratio, in turns of cpuTurn. One list in turnsPerList turns keeps the
-	// rate of lists that the idle cost includes.
+	// In a run of lease_cpu_ratio, each server is loaded for cpuRun, in turns of cpuTurn. One list
+	// in every turnsPerList turns keeps the same rate of lists as the idle cost includes.
 	cpuRun, cpuTurn = 3 * time.Second, 50 * time.Millisecond
 	turnsPerList    = int(time.Second / listsPerSecond / cpuTurn)
 )
 
-// server is a server process and how the load generator reaches it.
+// server is a server process, with its address and the load generator that calls it.
 type server struct {
 	*harness.Role
 	load *harness.Role
 	addr string
-	// idle is what a second without lease calls costs.
+	// idle is the cost of one second without lease calls.
 	idle struct{ cpu, alloc float64 }
 }
 
-// window is what a load did and what it cost the server beyond a run without it. CPU is in microseconds.
+// window is the result of a load, and what it cost the server beyond the idle cost. cpu is in
+// microseconds.
 type window struct {
 	result
 	cpu, alloc float64
@@ -47,7 +50,8 @@ func (w *window) add(other window) {
 	w.alloc += other.alloc
 }
 
-// divide turns the costs into those of one operation. It fails if too little was done to tell.
+// divide converts the costs into those of one operation. It fails if there were too few operations
+// for a reliable figure.
 func (w *window) divide(op string) error {
 	if w.Ops < 100 && op != opList {
 		return fmt.Errorf("%s: only %d operations", op, w.Ops)
@@ -66,18 +70,19 @@ func startServer(ctx context.Context, load *harness.Role, args ...string) (*serv
 	return &server{Role: p, load: load, addr: ready.Addr}, err
 }
 
-// do measures an order with the usual lists beside it.
+// do measures an order with the usual lists in the background.
 func (s *server) do(o order) (window, error) {
 	o.Lists = listsPerSecond
 	return s.measure(o)
 }
 
-// measure carries out an order between two readings of the server's meters.
+// measure executes an order, and reads the server's CPU time and allocations before and after it.
 func (s *server) measure(o order) (w window, err error) {
 	o.Addr = s.addr
 	if o.For == 0 {
 		o.For = time.Minute
 	}
+
 	var before, after reading
 	if err := s.Tell(command{}, &before); err != nil {
 		return w, err
@@ -88,13 +93,14 @@ func (s *server) measure(o order) (w window, err error) {
 	if err := s.Tell(command{}, &after); err != nil {
 		return w, err
 	}
+
 	seconds := w.Took.Seconds()
 	w.cpu = float64((after.CPU - before.CPU).Microseconds()) - seconds*s.idle.cpu
 	w.alloc = float64(after.Alloc-before.Alloc) - seconds*s.idle.alloc
 	return w, nil
 }
 
-// each is do for orders that must get something done; what it cost is then that of one operation.
+// each is like do, but returns the cost of one operation. It fails if too few were done.
 func (s *server) each(o order) (window, error) {
 	w, err := s.do(o)
 	if err == nil {
@@ -110,7 +116,7 @@ func (s *server) measureIdle() error {
 	return err
 }
 
-// measureServers fills in the figures that come from whole servers.
+// measureServers records the figures that are measured on whole servers.
 func measureServers(ctx context.Context, f harness.Figures) error {
 	load, err := start(ctx, "load")
 	if err != nil {
@@ -124,10 +130,12 @@ func measureServers(ctx context.Context, f harness.Figures) error {
 	if err != nil {
 		return err
 	}
+
 	b := bench{Figures: f, api: api, ref: ref}
 	if err := b.warm(); err != nil {
 		return err
 	}
+
 	for i := range runs {
 		for _, step := range []func(first int) error{b.idle, b.cpu, b.p99, b.lists, b.refusals} {
 			if err := step(i % 2); err != nil {

@@ -25,12 +25,12 @@ import (
 
 const pageSize = 500
 
-// command is what the orchestrator tells a server on its standard input: read the meters, after encoding a list Marshal
-// times.
+// command is sent to a server on its standard input. The server encodes a list Marshal times, and
+// then responds with a reading.
 type command struct{ Marshal int }
 
-// reading is a server's answer: all CPU time that the process has used and what it has allocated so far, in
-// bytes and in objects.
+// reading is a server's response. It has all CPU time that the process has used so far, and what it
+// has allocated, in bytes and in objects.
 type reading struct {
 	Addr           string
 	CPU            time.Duration
@@ -43,14 +43,15 @@ func meters() reading {
 	return reading{CPU: harness.CPUTime(), Alloc: m.TotalAlloc, Mallocs: m.Mallocs}
 }
 
-// serve is a server process, of the API or of the reference. It ends with its standard input.
-func serve(ctx context.Context, mode, place string) error {
+// serve runs a server process with the API or the reference. It ends when its standard input is closed.
+func serve(ctx context.Context, mode, location string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	store := newFleet(fleetSize, smallPool, 0)
 	list := preparedList(store, nil)
 	leading := election.LeadingFor(24 * time.Hour).Serves
-	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, Store: openStore(place, "served"), MayGrant: leading})
+	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, Store: openStore(location, "served"), MayGrant: leading})
 	if err != nil {
 		return err
 	}
@@ -58,11 +59,13 @@ func serve(ctx context.Context, mode, place string) error {
 	if err != nil {
 		return err
 	}
-	go judge(ctx, store)
+
+	go changeVerdicts(ctx, store)
 	runtime.GC()
 	err = harness.Obey(reading{Addr: addr}, func(c command) (reading, error) {
 		err := marshalList(list, c.Marshal)
-		// Turning the collector off waits for a running cycle, whose cost would otherwise fall between two short turns.
+		// Turning the collector off waits for a running cycle, whose cost would otherwise fall
+		// between two short turns.
 		debug.SetGCPercent(debug.SetGCPercent(-1))
 		return meters(), err
 	})
@@ -78,6 +81,7 @@ func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.
 		go func() { _ = http.Serve(l, reference(preparedLeases(store), list)) }()
 		return l.Addr().String(), nil
 	}
+
 	m, err := metrics.New(prometheus.NewRegistry(), store, ledger.Stats)
 	if err != nil {
 		return "", err
@@ -93,6 +97,7 @@ func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.
 	if err != nil {
 		return "", err
 	}
+
 	go func() { _ = ledger.Start(ctx) }()
 	listener := api.Listener("127.0.0.1:0", nil)
 	go func() { _ = listener.Start(ctx) }()
@@ -103,7 +108,7 @@ func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.
 	return addr.String(), awaitStore(ledger)
 }
 
-// preparedList holds the page of proxies behind after as the API would answer it.
+// preparedList returns the page of proxies that follows after, as the API would return it.
 func preparedList(store *fleet.Store, after *types.NamespacedName) referenceList {
 	page, _ := store.Page(after, nil, pageSize, func(*fleet.Proxy) bool { return true })
 	list := referenceList{Count: len(page), Continue: strings.Repeat("c", 24)}
@@ -118,7 +123,7 @@ func preparedList(store *fleet.Store, after *types.NamespacedName) referenceList
 	return list
 }
 
-// preparedLeases are on proxies of the large pool.
+// preparedLeases returns leases on proxies of the large pool.
 func preparedLeases(store *fleet.Store) []referenceLease {
 	last := keyOf(smallPool - 1)
 	list := preparedList(store, &last)

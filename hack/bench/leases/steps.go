@@ -9,15 +9,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// bench measures the two servers. Of its steps, each one run's, first says which server has its turn first.
+// bench measures the two servers. Each of its steps is called once in each run, and the argument
+// first says which server goes first.
 type bench struct {
 	harness.Figures
 	api, ref *server
-	// rate is half of the operations a second that the slower can do.
+	// rate is half of the operations a second that the slower server can handle.
 	rate float64
 }
 
-// both runs order on both servers, in turn.
+// both runs one order on each server, one after the other.
 func (b *bench) both(first int, api, ref order) (ofAPI, ofRef window, err error) {
 	if first == 0 {
 		if ofAPI, err = b.api.each(api); err == nil {
@@ -31,14 +32,16 @@ func (b *bench) both(first int, api, ref order) (ofAPI, ofRef window, err error)
 	return ofAPI, ofRef, err
 }
 
-// warm connects everybody, exhausts the small pool and checks that the answers are alike.
+// warm opens all connections, exhausts the small pool, and checks that the responses of both
+// servers have about the same size.
 func (b *bench) warm() error {
 	if _, err := b.api.each(order{Op: opHold, Conns: clients, Count: smallPool}); err != nil {
 		return err
 	}
-	if _, err := b.api.each(order{Op: opRefused, Conns: crowd, Count: 2 * crowd}); err != nil {
+	if _, err := b.api.each(order{Op: opRefused, Conns: manyClients, Count: 2 * manyClients}); err != nil {
 		return err
 	}
+
 	api, ref, err := b.both(0, order{Op: opPair, Conns: clients, For: time.Second}, order{Op: opTwice, Conns: clients, For: time.Second})
 	if err == nil && math.Abs(float64(api.Bytes-ref.Bytes)) > 0.02*float64(ref.Bytes) {
 		err = fmt.Errorf("answers of %d bytes are compared with %d of the reference", api.Bytes, ref.Bytes)
@@ -53,14 +56,14 @@ func (b *bench) idle(int) error {
 	return b.ref.measureIdle()
 }
 
-// cpu lets the servers take many short turns and compares the sums. The speed of a shared machine changes within a second, so one
-// long turn for each server would measure them at different speeds.
+// cpu lets the servers take many short turns and compares the sums. The speed of a shared machine
+// changes within a second, so one long turn for each server would measure them at different speeds.
 func (b *bench) cpu(first int) error {
 	var api, ref window
 	for turn := range int(harness.Longer(cpuRun) / cpuTurn) {
 		o := order{Conns: clients, For: cpuTurn}
 		if turn%turnsPerList == 0 {
-			o.Lists = 1.5 / cpuTurn.Seconds() // exactly one list falls into this turn
+			o.Lists = 1.5 / cpuTurn.Seconds() // Exactly one list falls into this turn.
 		}
 		for side := range 2 {
 			s, sum := b.api, &api
@@ -76,6 +79,7 @@ func (b *bench) cpu(first int) error {
 			sum.add(w)
 		}
 	}
+
 	if err := errors.Join(api.divide(opPair), ref.divide(opTwice)); err != nil {
 		return err
 	}
@@ -86,7 +90,7 @@ func (b *bench) cpu(first int) error {
 	return nil
 }
 
-// p99 lets the servers take short turns, so that a moment at which the machine stands still hits both.
+// p99 lets the servers take short turns, so that a stall of the machine affects both.
 func (b *bench) p99(first int) error {
 	var ofAPI, ofRef []time.Duration
 	for turn := range turns {
@@ -99,6 +103,7 @@ func (b *bench) p99(first int) error {
 		}
 		ofAPI, ofRef = append(ofAPI, api.Latencies...), append(ofRef, ref.Latencies...)
 	}
+
 	api, ref := harness.P99(ofAPI), harness.P99(ofRef)
 	b.Add("lease_p99_ratio", float64(api)/float64(ref))
 	b.Add("lease_p99_micros", float64(api.Microseconds()))
@@ -116,36 +121,42 @@ func (b *bench) lists(int) error {
 		return err
 	}
 	encoding := float64((after.CPU - before.CPU).Microseconds()) / marshalTimes
+
 	w, err := b.api.each(order{Op: opList, Conns: 1, For: harness.Longer(time.Second)})
 	if err != nil {
 		return err
 	}
+
 	b.Add("list_cpu_ratio", w.cpu/encoding)
 	b.Add("list_proxy_micros", w.cpu/pageSize)
 	b.Add("list_heap_kib", w.alloc/1024)
 	return nil
 }
 
-// refusals compares, in short turns, a refused acquire with a granted one, both by everybody who may poll a pool.
+// refusals compares a rejected acquire with a granted one, in short turns. Both are sent by
+// manyClients connections, which stand for all clients that may poll a pool.
 func (b *bench) refusals(first int) error {
 	var granted, refused float64
-	for turn := range 2 * crowdTurns {
-		o := order{Op: opRefused, Conns: crowd, Count: crowdCalls}
+	for turn := range 2 * refusalTurns {
+		o := order{Op: opRefused, Conns: manyClients, Count: refusalCalls}
 		sum := &refused
 		if (first+turn)%2 == 0 {
 			o.Op, sum = opAcquire, &granted
 		}
+
 		w, err := b.api.each(o)
 		if err != nil {
 			return err
 		}
-		*sum += w.cpu / crowdTurns
+		*sum += w.cpu / refusalTurns
+
 		if o.Op == opAcquire {
 			if _, err := b.api.do(order{Op: opRelease, Conns: clients}); err != nil {
 				return err
 			}
 		}
 	}
+
 	b.Add("refusal_cpu_ratio", refused/granted)
 	b.Add("refused_cpu_micros", refused)
 	b.Add("granted_cpu_micros", granted)

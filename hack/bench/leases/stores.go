@@ -21,15 +21,16 @@ import (
 
 const storeClients, loadedLeases = 64, 100_000
 
-// openStore returns the store at place, which is the path of a file, the address of a Valkey, or empty for none.
-func openStore(place, installation string) store.Store {
+// openStore returns the store at location, which is the path of a file, the address of a Valkey, or
+// empty for none.
+func openStore(location, installation string) store.Store {
 	switch {
-	case place == "":
+	case location == "":
 		return nil
-	case strings.HasPrefix(place, "/"):
-		return file.New(place + "." + installation)
+	case strings.HasPrefix(location, "/"):
+		return file.New(location + "." + installation)
 	}
-	return valkey.New(valkey.Config{Addresses: []string{place}}, installation)
+	return valkey.New(valkey.Config{Addresses: []string{location}}, installation)
 }
 
 // measureStores compares servers with a store to one without, and times the loading of each store.
@@ -39,8 +40,8 @@ func measureStores(ctx context.Context, f harness.Figures) error {
 		if err != nil {
 			return err
 		}
-		for _, s := range []struct{ name, place string }{{"valkey", address}, {"file", sandbox.File("leases")}} {
-			if err := errors.Join(measureLoad(ctx, f, s.name, s.place), compareStore(ctx, f, s.name, s.place)); err != nil {
+		for _, s := range []struct{ name, location string }{{"valkey", address}, {"file", sandbox.File("leases")}} {
+			if err := errors.Join(measureLoad(ctx, f, s.name, s.location), compareStore(ctx, f, s.name, s.location)); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
 		}
@@ -48,18 +49,20 @@ func measureStores(ctx context.Context, f harness.Figures) error {
 	})
 }
 
-func compareStore(ctx context.Context, f harness.Figures, name, place string) error {
+func compareStore(ctx context.Context, f harness.Figures, name, location string) error {
 	load, err := start(ctx, "load")
 	if err != nil {
 		return err
 	}
+
 	b := bench{Figures: f}
-	if b.api, err = startServer(ctx, load, "api", place); err != nil {
+	if b.api, err = startServer(ctx, load, "api", location); err != nil {
 		return err
 	}
 	if b.ref, err = startServer(ctx, load, "api"); err != nil {
 		return err
 	}
+
 	for i := range runs + 1 {
 		closed := order{Op: opPair, Conns: storeClients, For: harness.Longer(time.Second)}
 		with, without, err := b.both(i%2, closed, closed)
@@ -67,12 +70,14 @@ func compareStore(ctx context.Context, f harness.Figures, name, place string) er
 			return err
 		}
 		rate := float64(with.Ops) / with.Took.Seconds()
+
 		open := order{Op: opPair, Conns: storeClients, For: harness.Longer(time.Second), Rate: rate / 2, Seed: uint64(i)}
 		slow, fast, err := b.both(i%2, open, open)
 		if err != nil {
 			return err
 		}
-		if i > 0 { // the first round warms up
+
+		if i > 0 { // The first round warms up.
 			f.Add(name+"_throughput_ratio", rate/(float64(without.Ops)/without.Took.Seconds()))
 			f.Add(name+"_rate", rate)
 			f.Add(name+"_added_p99_micros", float64((harness.P99(slow.Latencies) - harness.P99(fast.Latencies)).Microseconds()))
@@ -81,24 +86,25 @@ func compareStore(ctx context.Context, f harness.Figures, name, place string) er
 	return errors.Join(load.End(), b.api.End(), b.ref.End())
 }
 
-// measureLoad fills a store with live leases, and times how long successors take until they serve.
-func measureLoad(ctx context.Context, f harness.Figures, name, place string) error {
+// measureLoad fills a store with live leases, and measures how long a new ledger takes until it serves.
+func measureLoad(ctx context.Context, f harness.Figures, name, location string) error {
 	proxies := newFleet(fleetSize, smallPool, 0)
-	err := withLedger(ctx, proxies, place, func(l *lease.Ledger) error {
+	err := withLedger(ctx, proxies, location, func(l *lease.Ledger) error {
 		var workers errgroup.Group
 		for range 1000 {
 			workers.Go(func() (err error) {
 				for i := 0; i < loadedLeases/1000 && err == nil; i++ {
-					_, err = l.Acquire(ctx, ask(lease.Query{Target: coolTarget}, time.Hour))
+					_, err = l.Acquire(ctx, leaseRequest(lease.Query{Target: coolTarget}, time.Hour))
 				}
 				return err
 			})
 		}
 		return workers.Wait()
 	})
+
 	for i := 0; i < runs && err == nil; i++ {
 		before, began := liveHeap(), time.Now()
-		err = withLedger(ctx, proxies, place, func(l *lease.Ledger) error {
+		err = withLedger(ctx, proxies, location, func(l *lease.Ledger) error {
 			f.Add(name+"_load_seconds", time.Since(began).Seconds())
 			if f.Add("lease_heap_bytes", float64(liveHeap()-before)/loadedLeases); l.Live() != loadedLeases {
 				return fmt.Errorf("%d of %d leases were loaded", l.Live(), loadedLeases)
@@ -117,22 +123,25 @@ func liveHeap() uint64 {
 }
 
 // withLedger calls use once a new ledger has loaded the store.
-func withLedger(ctx context.Context, proxies *fleet.Store, place string, use func(*lease.Ledger) error) error {
-	l, err := lease.New(lease.Options{Fleet: proxies, Clock: clock.RealClock{}, Store: openStore(place, "loaded"), MaxLive: loadedLeases})
+func withLedger(ctx context.Context, proxies *fleet.Store, location string, use func(*lease.Ledger) error) error {
+	l, err := lease.New(lease.Options{Fleet: proxies, Clock: clock.RealClock{}, Store: openStore(location, "loaded"), MaxLive: loadedLeases})
 	if err != nil {
 		return err
 	}
+
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
 	if err = awaitStore(l); err == nil {
 		err = use(l)
 	}
+
 	stop()
 	return errors.Join(err, <-ended)
 }
 
-// awaitStore waits for the first attempt to load, and fails if the ledger would serve from memory alone.
+// awaitStore waits for the first attempt to load, and fails if the ledger would serve from memory
+// alone.
 func awaitStore(l *lease.Ledger) error {
 	for tick, deadline := time.Tick(time.Millisecond), time.Now().Add(time.Minute); !l.Ready() && time.Now().Before(deadline); {
 		<-tick

@@ -13,11 +13,12 @@ import (
 
 const (
 	fewProxies, manyProxies = "1000", "100000"
-	// growthCPU is how much CPU time a run takes at least: what the runtime does beside it must not count.
+	// growthCPU is the minimum CPU time of a run. It is long enough for the runtime's background
+	// work to be negligible.
 	growthCPU = 40 * time.Millisecond
 )
 
-// measureGrowth fills in the figures that come from picker and ledger alone.
+// measureGrowth records the figures that are measured on the picker and the ledger alone.
 func measureGrowth(ctx context.Context, f harness.Figures) error {
 	few, err := start(ctx, "growth", fewProxies)
 	if err != nil {
@@ -27,21 +28,23 @@ func measureGrowth(ctx context.Context, f harness.Figures) error {
 	if err != nil {
 		return err
 	}
+
 	worst, allocs := 0.0, make([]float64, runs)
-	for i, s := range shapes() {
+	for i, s := range scenarios() {
 		ratios := harness.Figures{}
-		// The first request of a class builds its ranking; what is measured is all others.
+		// The first request of a class builds its ranking, so only the later requests are measured.
 		for _, p := range []*harness.Role{few, many} {
-			if _, err := run(p, task{Shape: i, Prepare: true, CPU: 1}); err != nil {
+			if _, err := run(p, task{Scenario: i, Prepare: true, CPU: 1}); err != nil {
 				return err
 			}
 		}
+
 		for r := range runs {
-			a, err := run(few, task{Shape: i, CPU: growthCPU})
+			a, err := run(few, task{Scenario: i, CPU: growthCPU})
 			if err != nil {
 				return err
 			}
-			b, err := run(many, task{Shape: i, CPU: growthCPU})
+			b, err := run(many, task{Scenario: i, CPU: growthCPU})
 			if err != nil {
 				return err
 			}
@@ -50,13 +53,16 @@ func measureGrowth(ctx context.Context, f harness.Figures) error {
 			ratios.Add("many", float64(b.CPU))
 			allocs[r] = max(allocs[r], a.Allocs, b.Allocs)
 		}
+
 		fmt.Fprintf(os.Stderr, "# growth %s: %.2f (%.0f ns at %s, %.0f ns at %s; runs: %.3g)\n", s.name, ratios.Median("growth"),
 			ratios.Median("few"), fewProxies, ratios.Median("many"), manyProxies, ratios["growth"])
-		// The worst case by its median, not the worst of each run: that would add up what goes wrong with any.
+		// The worst scenario is chosen by its median. Taking the worst of each run would collect
+		// the outliers of all scenarios.
 		if m := ratios.Median("growth"); m > worst {
 			worst, f["lease_growth"] = m, ratios["growth"]
 		}
 	}
+
 	f["lease_allocs"] = allocs
 	return errors.Join(few.End(), many.End())
 }
