@@ -18,8 +18,9 @@ import (
 // bareWorkers is enough to keep the API server busy.
 const bareWorkers = 32
 
-// bare returns how many writes to Proxies a second a client makes that does nothing else: the ones that the operator makes until a Proxy is
-// Ready, and so many Events for each Proxy besides, for a whole fleet.
+// bare returns how many writes to Proxies a second a client achieves that does nothing else. For a
+// whole fleet, it makes the writes that the operator makes until a Proxy is Ready, and also writes
+// the given number of Events for each Proxy.
 func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 	var samples [2]*v1alpha1.Proxy // a pool's member and an imported Proxy
 	_, err := w.list(ctx, func(p *v1alpha1.Proxy) {
@@ -32,7 +33,8 @@ func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 	if err != nil || samples[0] == nil || samples[1] == nil {
 		return 0, errors.Join(errors.New("the bare client has no Ready Proxies to copy"), err)
 	}
-	lives := [2][]write{lifeOf(samples[0]), lifeOf(samples[1])}
+
+	sequences := [2][]write{writesOf(samples[0]), writesOf(samples[1])}
 	objects := make([]*v1alpha1.Proxy, w.n)
 	err = harness.Each(ctx, w.n, bareWorkers, func(i int) error {
 		like := samples[i%2].DeepCopy()
@@ -40,20 +42,22 @@ func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 			Namespace: bareNamespace, Name: fmt.Sprint("proxy-", i), Labels: like.Labels, Annotations: like.Annotations, OwnerReferences: like.OwnerReferences,
 		}}
 		if like.Managed() {
-			return nil // creating it is a part of its life
+			return nil // A managed Proxy is created by the first write of its sequence.
 		}
-		// The import is another field manager than the operator, and each manager makes a write more expensive.
+		// The import is a different field manager from the operator, and each manager makes a write
+		// more expensive.
 		return w.client.Create(ctx, objects[i], client.FieldOwner("import"))
 	})
 	if err != nil {
 		return 0, err
 	}
+
 	began := time.Now()
 	err = harness.Each(ctx, w.n, bareWorkers, func(i int) error {
 		due := int(float64(i+1)*events) - int(float64(i)*events)
-		return errors.Join(w.live(ctx, objects[i], lives[i%2]), w.announce(ctx, objects[i], due))
+		return errors.Join(w.replay(ctx, objects[i], sequences[i%2]), w.writeEvents(ctx, objects[i], due))
 	})
-	return float64(w.n/2*(len(lives[0])+len(lives[1]))) / time.Since(began).Seconds(), err
+	return float64(w.n/2*(len(sequences[0])+len(sequences[1]))) / time.Since(began).Seconds(), err
 }
 
 // write sets finalizers or a status. With neither, it creates the Proxy.
@@ -62,12 +66,14 @@ type write struct {
 	status     *v1alpha1.ProxyStatus
 }
 
-// lifeOf returns the writes that have led to ready: creation, finalizer, intent, address and health, of an External Proxy the last alone.
-// What the API server spends on a write depends on the fields that it has.
-func lifeOf(ready *v1alpha1.Proxy) []write {
+// writesOf returns the writes that have led to the Proxy ready: creation, finalizer, intent,
+// address and health. An External Proxy has only the last of them. The API server's cost for a
+// write depends on the fields in it.
+func writesOf(ready *v1alpha1.Proxy) []write {
 	if !ready.Managed() {
 		return []write{{status: &ready.Status}}
 	}
+
 	running := ready.Status.DeepCopy()
 	running.Phase, running.LatencyMillis, running.LastHealthCheckTime = v1alpha1.PhaseProvisioning, nil, nil
 	intent := running.DeepCopy()
@@ -78,12 +84,13 @@ func lifeOf(ready *v1alpha1.Proxy) []write {
 			c.Status, c.Reason = metav1.ConditionUnknown, v1alpha1.ReasonNotProbed
 		}
 	}
+
 	return []write{{}, {finalizers: ready.Finalizers}, {status: intent}, {status: running}, {status: &ready.Status}}
 }
 
-// live makes the writes, each checked by its resourceVersion.
-func (w *world) live(ctx context.Context, p *v1alpha1.Proxy, life []write) (err error) {
-	for _, one := range life {
+// replay makes the writes, each with a check of the resourceVersion.
+func (w *world) replay(ctx context.Context, p *v1alpha1.Proxy, sequence []write) (err error) {
+	for _, one := range sequence {
 		patch := client.MergeFromWithOptions(p.DeepCopy(), client.MergeFromWithOptimisticLock{})
 		switch {
 		case one.finalizers != nil:
@@ -102,8 +109,8 @@ func (w *world) live(ctx context.Context, p *v1alpha1.Proxy, life []write) (err 
 	return nil
 }
 
-// announce writes n Events about p.
-func (w *world) announce(ctx context.Context, p *v1alpha1.Proxy, n int) error {
+// writeEvents writes n Events about p.
+func (w *world) writeEvents(ctx context.Context, p *v1alpha1.Proxy, n int) error {
 	for range n {
 		err := w.client.Create(ctx, &eventsv1.Event{
 			ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, GenerateName: p.Name}, EventTime: metav1.NowMicro(),

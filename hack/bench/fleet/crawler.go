@@ -44,12 +44,12 @@ func (c *crawler) call(ctx context.Context, method, path, body string, want int)
 		}
 	}
 	if err = c.conn.Call(harness.Request(method, path, body), want); c.conn.Status == 0 {
-		c.hangUp()
+		c.disconnect()
 	}
 	return err
 }
 
-func (c *crawler) hangUp() {
+func (c *crawler) disconnect() {
 	if c.conn != nil {
 		_ = c.conn.Close()
 		c.conn = nil
@@ -80,7 +80,8 @@ func (r *results) add(took time.Duration, err error) {
 	r.took = append(r.took, took)
 }
 
-// percentOf returns the successes as a share of those that were due at a rate per second. A slow machine does not reach 100.
+// percentOf returns the successes as a share of those that were due at a rate per second. A slow
+// machine does not reach 100.
 func (r *results) percentOf(rate float64) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -35,7 +35,7 @@ func figuresOf(n int) []harness.Figure {
 	}
 }
 
-// compare adds to whole how it has grown from a fleet of a tenth of its size.
+// compare adds the figures of growth to whole, by comparing it with a fleet of a tenth of its size.
 func compare(whole, tenth harness.Figures) {
 	heap := func(f harness.Figures) float64 { return f.Median("fleet_heap_mib") - f.Median("fleet_empty_heap_mib") }
 	whole.Add("fleet_growth_memory", heap(whole)/heap(tenth)/10)

@@ -43,14 +43,15 @@ func (w *world) startGateways(ctx context.Context) (all []*gateway, err error) {
 	return all, nil
 }
 
-// browse opens tunnels through the gateways in turn until the load ends. Half of them belong to sessions, of which there is one for
-// every ten Proxies.
+// browse opens tunnels through the gateways in round-robin order until the load ends. Half of the
+// tunnels belong to sessions, and there is one session for every ten Proxies.
 func (w *world) browse(ctx context.Context, l *load, gateways []*gateway) (*results, error) {
 	body, err := harness.Get(ctx, "http://"+w.api+"/v1/access")
 	var access struct{ Username, Password string }
 	if err := errors.Join(err, json.Unmarshal(body, &access)); err != nil {
 		return nil, err
 	}
+
 	tunnels := &results{since: time.Now()}
 	l.atRate(w.tunnelRate(), func(ctx context.Context, i int) {
 		user := access.Username + ",country=" + countries()[i/4%len(countries())]
@@ -73,6 +74,7 @@ func (w *world) visit(ctx context.Context, gateway, authorization string, tunnel
 		return
 	}
 	defer func() { _ = conn.Close() }()
+
 	if err = conn.Tunnel(w.site, authorization); err == nil {
 		err = conn.Call([]byte("GET / HTTP/1.1\r\nHost: site\r\n\r\n"), http.StatusNoContent)
 	}

@@ -18,7 +18,7 @@ const (
 	listEvery   = 10 * time.Second
 	// leasesPerProxy is the number of leases that stay active, for each Proxy.
 	leasesPerProxy = 2
-	// reportEvery is the number of short leases for each one that causes a short cooldown.
+	// One in every reportEvery short leases causes a short cooldown.
 	reportEvery = 20
 )
 
@@ -26,7 +26,7 @@ const (
 func (o options) leaseRate() float64  { return float64(o.n) / 50 }
 func (o options) tunnelRate() float64 { return float64(o.n) / 100 }
 
-// load is what crawlers and Prometheus do all the while.
+// load is the traffic of crawlers and Prometheus that continues throughout a run.
 type load struct {
 	ctx    context.Context //nolint:containedctx // the load lasts as long as it does
 	cancel context.CancelFunc
@@ -34,7 +34,8 @@ type load struct {
 	// ready is how many Proxies the last scrape has shown as Ready.
 	ready   atomic.Int64
 	granted atomic.Int64
-	// leases has the short leases, and the failures of scrapes and lists. Failures are expected until the fleet is Ready.
+	// leases has the short leases, and the failures of scrapes and lists. Failures are expected
+	// until the fleet is Ready.
 	leases results
 }
 
@@ -42,6 +43,7 @@ func (w *world) startLoad(ctx context.Context, o *operator) *load {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &load{ctx: ctx, cancel: cancel}
 	w.OnClose(func() error { l.end(); return nil })
+
 	due := make(chan time.Time, int(10*w.leaseRate())+1)
 	for range crawlers {
 		l.all.Go(func() { l.crawl(ctx, &crawler{address: w.api}, due) })
@@ -49,9 +51,10 @@ func (w *world) startLoad(ctx context.Context, o *operator) *load {
 	l.atRate(w.leaseRate(), func(context.Context, int) {
 		select {
 		case due <- time.Now():
-		default: // fleet_leases_percent shows it
+		default: // fleet_leases_percent shows the dropped leases.
 		}
 	})
+
 	l.every(ctx, scrapeEvery, func() {
 		_, rest, _ := bytes.Cut(l.read(ctx, "http://"+o.metrics+"/metrics"), []byte(`proxy_operator_proxies{phase="Ready"}`))
 		var ready float64
@@ -63,7 +66,8 @@ func (w *world) startLoad(ctx context.Context, o *operator) *load {
 	return l
 }
 
-// atRate calls f so many times a second, in bursts. It goes by the clock, because a ticker drops ticks when the machine is busy.
+// atRate calls f rate times a second, in bursts. It computes the due calls from the clock, because
+// a ticker drops ticks when the machine is busy.
 func (l *load) atRate(rate float64, f func(ctx context.Context, i int)) {
 	began, i := time.Now(), 0
 	l.every(l.ctx, burstEvery, func() {
@@ -73,11 +77,12 @@ func (l *load) atRate(rate float64, f func(ctx context.Context, i int)) {
 	})
 }
 
-// fill takes the leases and starts the cooldowns that last for the rest of the run. Each cooldown is for another pair of proxy and site.
+// fill acquires the leases and starts the cooldowns that last for the rest of the run. Each
+// cooldown is for a different pair of proxy and site.
 func (w *world) fill(ctx context.Context) error {
 	return harness.Each(ctx, crawlers, crawlers, func(first int) (err error) {
 		c := &crawler{address: w.api}
-		defer c.hangUp()
+		defer c.disconnect()
 		for i := first; i < leasesPerProxy*w.n && err == nil; i += crawlers {
 			err = c.acquire(ctx, countries()[i/leasesPerProxy%len(countries())], fmt.Sprintf("www.site-%d.example", i%101), time.Hour)
 			if err == nil && i%leasesPerProxy == 0 {
@@ -111,9 +116,10 @@ func (l *load) read(ctx context.Context, url string) []byte {
 	return body
 }
 
-// crawl acquires and releases a lease for each time that it takes from due. A wait for a free crawler counts as latency.
+// crawl acquires and releases a lease for each time that it takes from due. A wait for a free
+// crawler counts as latency.
 func (l *load) crawl(ctx context.Context, c *crawler, due <-chan time.Time) {
-	defer c.hangUp()
+	defer c.disconnect()
 	for {
 		select {
 		case <-ctx.Done():

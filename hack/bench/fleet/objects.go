@@ -56,6 +56,7 @@ func (w *world) importList(ctx context.Context, list int) error {
 	if err := os.WriteFile(w.File(country+".txt"), []byte(text.String()), 0o600); err != nil {
 		return err
 	}
+
 	out, err := exec.CommandContext(ctx, w.programs.File("epx"), "import", w.File(country+".txt"), "--kubeconfig", w.File("kubeconfig"),
 		"--namespace", importedNamespace, "--source", "vendor-"+country, "--attr", "country="+country, "--probe-url", w.probeURL).CombinedOutput()
 	if err != nil {

@@ -16,10 +16,11 @@ import (
 type operator struct {
 	*harness.Program
 	metrics string
-	pprof   string // with -profile
+	pprof   string // set only with -profile
 }
 
-// startOperator starts one. Every operator of a world has the same API address, so that the gateways find it.
+// startOperator starts an operator. Every operator of a world has the same API address, so that the
+// gateways find it.
 func (w *world) startOperator(ctx context.Context) (o *operator, err error) {
 	o = &operator{pprof: "0"}
 	if o.metrics, err = w.Address(); err == nil && w.profile != "" {
@@ -28,9 +29,11 @@ func (w *world) startOperator(ctx context.Context) (o *operator, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	env := []string{"KUBECONFIG=" + w.File("kubeconfig"), "DISCOVERY_TOKEN=" + harness.Token, "GATEWAY_TOKEN=" + gatewayToken, "SSL_CERT_FILE=" + w.File("ca.pem")}
 	if w.profile != "" {
-		env = append(env, "GODEBUG=memprofilerate=32768") // the default misjudges a part of a few MiB by a third
+		// With the default rate, the estimate for a part of a few MiB is off by a third.
+		env = append(env, "GODEBUG=memprofilerate=32768")
 	}
 	o.Program, err = w.Launch(ctx, w.programs.File("operator"), env, "--providers-config", w.File("providers.yaml"), "--discovery-bind-address", w.api,
 		"--metrics-bind-address", o.metrics, "--metrics-secure=false", "--health-probe-bind-address", "0", "--pprof-bind-address", o.pprof,
@@ -39,11 +42,13 @@ func (w *world) startOperator(ctx context.Context) (o *operator, err error) {
 	return o, err
 }
 
-// saveProfiles writes profiles of the operator's heap and of ten seconds of its CPU time, if -profile asks for them.
+// saveProfiles writes profiles of the operator's heap and of ten seconds of its CPU time, if
+// -profile asks for them.
 func (w *world) saveProfiles(ctx context.Context, o *operator, phase string) error {
 	if w.profile == "" {
 		return nil
 	}
+
 	for name, path := range map[string]string{"heap": "heap?gc=1", "cpu": "profile?seconds=10"} {
 		profile, err := harness.Get(ctx, "http://"+o.pprof+"/debug/pprof/"+path)
 		if err != nil {
@@ -56,7 +61,7 @@ func (w *world) saveProfiles(ctx context.Context, o *operator, phase string) err
 	return nil
 }
 
-// value is that of a family's first series.
+// value returns the value of a family's first series.
 func value(f *dto.MetricFamily) float64 {
 	if m := f.GetMetric(); len(m) > 0 {
 		return m[0].GetGauge().GetValue() + m[0].GetCounter().GetValue()
@@ -68,17 +73,20 @@ func liveHeapMiB(families map[string]*dto.MetricFamily) float64 {
 	return value(families["go_gc_heap_live_bytes"]) / (1 << 20)
 }
 
-// account records the operator's heap and garbage collection. It fails unless the operator holds and has done what the figures are
-// said to include.
-func (w *world) account(ctx context.Context, o *operator, f harness.Figures) error {
+// checkOperator records the operator's heap and garbage collection. It fails unless the operator
+// has the load that the figures claim to include: a completed sweep, the leases, the cooldowns and
+// a working store.
+func (w *world) checkOperator(ctx context.Context, o *operator, f harness.Figures) error {
 	families, err := harness.Scrape(ctx, o.metrics)
 	if err != nil {
 		return err
 	}
+
 	f.Add("fleet_heap_mib", liveHeapMiB(families))
-	// The parts of Go's own account are comparable to each other, and not to the kernel's.
+	// Go's CPU classes can be compared with each other, but not with the kernel's CPU time.
 	class := func(name string) float64 { return value(families["go_cpu_classes_"+name+"_cpu_seconds_total"]) }
 	f.Add("fleet_gc_cpu_percent", 100*class("gc_total")/(class("total")-class("idle")))
+
 	for name, least := range map[string]int{
 		"gc_last_sweep_timestamp_seconds": int(o.Began.Unix()), "leases_active": leasesPerProxy * w.n, "lease_cooldowns": w.n, "lease_store_up": 1,
 	} {

@@ -15,30 +15,32 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// readyLimit is when a fleet that does not come up is given up.
+// readyLimit is how long the benchmark waits for a fleet to become Ready.
 const readyLimit = 20 * time.Minute
 
-// untilReady waits until all Proxies are Ready that can be, and returns how long that took since the operator's start, rounded up to
-// the second in which the API keeps times. It goes by the scrapes that are made anyway and reads the time off the objects afterwards:
-// a watch or more scrapes would take from the cores that are being measured.
+// untilReady waits until all reachable Proxies are Ready. It returns the time since the operator's
+// start, rounded up because the API stores times in whole seconds. It relies on the scrapes that
+// are made anyway, and reads the time from the objects afterwards, because a watch or more scrapes
+// would use the cores that are being measured.
 func (w *world) untilReady(ctx context.Context, o *operator, l *load) (time.Duration, error) {
-	for told := int64(0); int(l.ready.Load()) < w.reachable(); {
+	for reported := int64(0); int(l.ready.Load()) < w.reachable(); {
 		if time.Since(o.Began) > readyLimit {
 			return 0, fmt.Errorf("%d of %d Proxies are Ready after %s", l.ready.Load(), w.reachable(), readyLimit)
 		}
-		if now := l.ready.Load(); now != told {
-			told = now
+		if now := l.ready.Load(); now != reported {
+			reported = now
 			harness.Note("%d Ready", now)
 		}
 		if err := o.Lives(ctx, time.Second); err != nil {
 			return 0, err
 		}
 	}
+
 	last, err := w.lastReady(ctx)
 	return last.Add(time.Second).Sub(o.Began), err
 }
 
-// lastReady returns when the last Proxy became Ready, and an error unless all are that can be.
+// lastReady returns when the last Proxy became Ready. It fails unless all reachable Proxies are Ready.
 func (w *world) lastReady(ctx context.Context) (last time.Time, err error) {
 	ready := 0
 	_, err = w.list(ctx, func(p *v1alpha1.Proxy) {
@@ -54,13 +56,15 @@ func (w *world) lastReady(ctx context.Context) (last time.Time, err error) {
 	return last, err
 }
 
-// list takes as long as a new client takes for reading the fleet in pages of 500, as informers do.
+// list reads the fleet with a new client in pages of 500, as informers do, and returns how long
+// that took.
 func (w *world) list(ctx context.Context, see func(*v1alpha1.Proxy)) (time.Duration, error) {
 	began := time.Now()
 	c, err := client.New(w.config, client.Options{Scheme: w.client.Scheme()})
 	if err != nil {
 		return 0, err
 	}
+
 	n := 0
 	for more := ""; ; {
 		var l v1alpha1.ProxyList
@@ -75,7 +79,9 @@ func (w *world) list(ctx context.Context, see func(*v1alpha1.Proxy)) (time.Durat
 			break
 		}
 	}
-	if n < w.reachable() { // the pool of the project that never responds need not be complete
+
+	// The pool of the project that never responds need not be complete.
+	if n < w.reachable() {
 		return 0, errors.New("not all are listed")
 	}
 	return time.Since(began), nil

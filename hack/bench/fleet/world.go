@@ -26,10 +26,11 @@ import (
 )
 
 const (
-	// projects is the number of projects in the emulated Compute Engine. Each has a provider and a pool, and the last never responds.
+	// projects is the number of projects in the emulated Compute Engine. Each has a provider and a
+	// pool, and the last never responds.
 	projects = 20
-	// creation is how long a VM takes from the request until it runs.
-	creation     = 2 * time.Second
+	// creationTime is how long a VM takes from the request until it runs.
+	creationTime = 2 * time.Second
 	gatewayToken = "token-of-the-gateways"
 )
 
@@ -42,12 +43,13 @@ type world struct {
 	client   client.Client
 	// probeURL is what probes fetch, and site is the address that clients of the gateways connect to.
 	probeURL, site string
-	// port is that of the one egress-proxy, which serves at the loopback address of every Proxy.
+	// port is the port of the single egress-proxy, which serves at the loopback address of every Proxy.
 	port        int
 	valkey, api string
 }
 
-// gcInterval lets sweeps fall into every phase: a fifth of the default for 10,000 Proxies, and down to the flag's least for a small one.
+// gcInterval is short enough for a sweep to happen in every phase. It is a fifth of the default for
+// 10,000 Proxies, and shrinks with the fleet down to the flag's minimum.
 func (o options) gcInterval() time.Duration {
 	return max(2*time.Minute*time.Duration(o.n)/10_000, 10*time.Second)
 }
@@ -57,11 +59,13 @@ func newWorld(ctx context.Context, o options, s, programs *harness.Sandbox) (w *
 	if o.verbose {
 		s.Output = os.Stderr
 	}
+
 	for _, step := range []func(context.Context) error{w.startControlPlane, w.createNamespaces, w.serveSites, w.startProxy, w.emulate} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	if w.valkey, err = w.Valkey(); err != nil {
 		return nil, err
 	}
@@ -77,11 +81,13 @@ func (w *world) startControlPlane(ctx context.Context) error {
 	if err := w.audit(env.ControlPlane.GetAPIServer()); err != nil {
 		return err
 	}
+
 	if w.config, err = env.Start(); err != nil {
 		return err
 	}
 	w.OnClose(env.Stop)
-	w.config.QPS, w.config.Burst = -1, -1 // the server's own fairness is enough
+	w.config.QPS, w.config.Burst = -1, -1 // The server's own priority and fairness is enough.
+
 	scheme := runtime.NewScheme()
 	if err := errors.Join(v1alpha1.AddToScheme(scheme), corev1.AddToScheme(scheme), eventsv1.AddToScheme(scheme)); err != nil {
 		return err
@@ -90,12 +96,14 @@ func (w *world) startControlPlane(ctx context.Context) error {
 	return errors.Join(err, os.WriteFile(w.File("kubeconfig"), env.KubeConfig, 0o600))
 }
 
-// serveSites serves HTTPS to probes, and plain HTTP to the clients of the gateways, for which a tunnel's content makes no difference.
+// serveSites serves HTTPS to probes, and plain HTTP to the clients of the gateways, for which a
+// tunnel's content makes no difference.
 func (w *world) serveSites(ctx context.Context) error {
 	cert, authority, err := harness.Issue("127.0.0.1")
 	if err != nil {
 		return err
 	}
+
 	var listeners [2]net.Listener
 	for i := range listeners {
 		if listeners[i], err = new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0"); err != nil {
@@ -103,13 +111,15 @@ func (w *world) serveSites(ctx context.Context) error {
 		}
 		w.OnClose(listeners[i].Close)
 	}
+
 	w.site, w.probeURL = listeners[0].Addr().String(), "https://"+listeners[1].Addr().String()+"/"
 	go serveSite(listeners[0])
 	go serveSite(tls.NewListener(listeners[1], &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true}))
 	return os.WriteFile(w.File("ca.pem"), authority, 0o600)
 }
 
-// serveSite responds to requests without a body with 204, until l is closed. It costs less than net/http's server.
+// serveSite responds to requests without a body with 204, until l is closed. It costs less than
+// net/http's server.
 func serveSite(l net.Listener) {
 	for {
 		conn, err := l.Accept()
@@ -120,7 +130,8 @@ func serveSite(l net.Listener) {
 			defer func() { _ = conn.Close() }()
 			for lines := bufio.NewScanner(conn); lines.Scan(); {
 				if len(lines.Bytes()) == 0 {
-					_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n") // if it fails, so does the next read
+					// If the write fails, so does the next read.
+					_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n")
 				}
 			}
 		}()
@@ -138,21 +149,23 @@ func (w *world) startProxy(ctx context.Context) error {
 	return err
 }
 
-// emulate starts the cloud and writes the entries for it.
+// emulate starts the emulated cloud, and writes the configuration of its providers.
 func (w *world) emulate(ctx context.Context) error {
-	o := gcpemulator.Options{Delays: gcpemulator.Delays{Boot: creation}, DensePages: true}
+	o := gcpemulator.Options{Delays: gcpemulator.Delays{Boot: creationTime}, DensePages: true}
 	for i := range w.n / 2 {
 		o.Addresses = append(o.Addresses, address(managedNet, i))
 	}
 	for i := range projects {
 		o.Projects = append(o.Projects, project(i))
 	}
+
 	emulator, err := gcpemulator.New(o).Listen(ctx, "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
 	w.OnClose(emulator.Close)
 	emulator.Inject(gcpemulator.Match{Project: project(projects - 1)}, gcpemulator.Fault{Hang: true})
+
 	var b strings.Builder
 	b.WriteString("providers:\n")
 	for i := range projects {
@@ -164,10 +177,10 @@ func (w *world) emulate(ctx context.Context) error {
 
 func project(i int) string { return fmt.Sprintf("project-%02d", i) }
 
-// Loopback networks of the two halves.
+// These are the loopback networks of the managed and the imported Proxies.
 const managedNet, externalNet = 20, 40
 
-// address is the i-th one of a network.
+// address returns the i-th address of a network.
 func address(network, i int) string {
 	return fmt.Sprintf("127.%d.%d.%d", network+i>>16, i>>8&255, i&255)
 }

@@ -12,8 +12,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
 
-// auditPolicy makes the API server log each write of a Proxy, a pool or an Event. Its metrics count them too, but not by namespace. The
-// election's Lease and ProviderHealth objects are heartbeats, whatever the size of the fleet.
+// auditPolicy makes the API server log each write of a Proxy, a pool or an Event. Its metrics count
+// them too, but not by namespace. The election's Lease and the ProviderHealth objects are left out,
+// because their writes are heartbeats that do not depend on the size of the fleet.
 const auditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
@@ -42,7 +43,8 @@ func (w *world) audit(server *envtest.APIServer) error {
 type request struct {
 	namespace, verb, resource string
 	code                      int
-	// correction is set for a latency correction. How many there are depends on how busy the machine was during the first probes.
+	// correction is set for a latency correction. How many there are depends on how busy the
+	// machine was during the first probes.
 	correction bool
 }
 
@@ -87,12 +89,14 @@ func (w *world) writes(before tally) (tally, error) {
 		return nil, err
 	}
 	defer func() { _ = log.Close() }()
+
 	t := tally{}
 	for lines := bufio.NewReader(log); ; {
 		line, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
 			return t.since(before), nil
 		}
+
 		var e auditEvent
 		if err := errors.Join(err, json.Unmarshal(line, &e)); err != nil {
 			return nil, fmt.Errorf("reading the audit log: %w", err)
@@ -108,7 +112,8 @@ type auditEvent struct {
 	RequestObject  struct{ Status map[string]any }
 }
 
-// correctsLatency reports whether the request patches nothing but the latency and the time of its probe.
+// correctsLatency reports whether the request patches nothing but the latency and the time of its
+// probe.
 func (e auditEvent) correctsLatency() bool {
 	for field := range e.RequestObject.Status {
 		if field != "latencyMillis" && field != "lastHealthCheckTime" {
