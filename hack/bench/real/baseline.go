@@ -20,12 +20,14 @@ import (
 const (
 	// longestLoop is the time after which a retry loop counts as unable to finish.
 	longestLoop = 300 * time.Second
-	// stalled is how long a retry loop may go without a page once the run waits for nothing else.
+	// stalled is how long a retry loop may go without a page once it is the only thing that the run
+	// still waits for.
 	stalled = 10 * time.Second
 )
 
-// baseline is the retry loop's crawl of its own copy of a row's site. Its exits are source addresses, because the site sees nothing
-// else of an exit, and a proxy for each address would take CPU time from the other crawls.
+// baseline is the retry loop's crawl of its own copy of a row's site. Its exits are just source
+// addresses, because that is all that the site sees of an exit, and a proxy for each address would
+// take CPU time from the other crawls.
 type baseline struct {
 	*site
 	// loop and stop are set by begin.
@@ -36,7 +38,8 @@ type baseline struct {
 	err   error
 }
 
-// hasBaseline is false if a row has no page that the retry loop's client could get, or if it is compared with what its server allows.
+// hasBaseline is false if a row has no page that the retry loop's client could get, or if the row
+// is compared with what its server allows.
 func (r row) hasBaseline() bool {
 	return len(r.servers()) > 0 && r.Client == "" && r.Search.Pages == 0 && !r.isTimed()
 }
@@ -47,18 +50,21 @@ func (b *baseline) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var exits []*http.Transport
 	for i := range cmp.Or(b.Listed, poolSize) {
 		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(b.Exit(i + 1))}}
 		config := &tls.Config{RootCAs: harness.Trust(b.authority)}
 		exits = append(exits, &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, MaxIdleConnsPerHost: clients})
 	}
+
 	b.loop = retryloop.New(retryloop.Options{
 		Clients: clients, Exits: len(exits), Pages: b.Pages, Unobtainable: int(min(b.Bounds.Lost, float64(b.Pages))),
 		Fetch: func(ctx context.Context, try retryloop.Try) retryloop.Outcome {
 			return b.fetch(ctx, exits[try.Exit], b.host(try.Page), paths[try.Page])
 		},
 	})
+
 	crawling, stop := context.WithTimeout(ctx, longestLoop)
 	b.stop = stop
 	b.ended = make(chan struct{})
@@ -85,10 +91,12 @@ func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, host, path
 	if b.Cookie != "" {
 		req.Header.Set("Cookie", b.Cookie)
 	}
+
 	resp, err := exit.RoundTrip(req)
 	if err != nil {
 		return retryloop.Outcome{}
 	}
+
 	body, err := io.ReadAll(resp.Body)
 	err = errors.Join(err, resp.Body.Close())
 	arrived := err == nil && resp.StatusCode == http.StatusOK && string(body) == page(path)
@@ -102,6 +110,7 @@ func (b *baseline) end(ctx context.Context) error {
 			break
 		}
 	}
+
 	b.stop()
 	<-b.ended
 	return errors.Join(b.err, b.alive(ctx))

@@ -30,7 +30,8 @@ import (
 // These are the values of a row's Client.
 const chromium, curlCFFI = "chromium", "curl_cffi"
 
-// startPath is where the application serves chromiumPage. That must come from the site, or the pages would be another site's subresources.
+// startPath is where the application serves chromiumPage. That page must come from the site,
+// because the crawled pages would otherwise be subresources of another site.
 const startPath = "/start"
 
 var (
@@ -45,7 +46,7 @@ var (
 // access is how a client reaches a site through the gateway.
 type access struct {
 	gateway *url.URL
-	// authority has signed what the client gets as the site's certificate, and is in PEM form.
+	// authority is the CA that signed the certificate which the client sees for the site, in PEM form.
 	authority []byte
 }
 
@@ -63,7 +64,7 @@ type response struct {
 	Seconds    float64
 }
 
-// arrived allows for the tags that a browser adds to a page.
+// arrived reports whether the response is the page. It allows for the tags that a browser adds.
 func (r response) arrived() bool {
 	return r.Status == 200 && strings.Contains(r.Body, title(r.Path)) && strings.Contains(r.Body, pageText())
 }
@@ -72,6 +73,7 @@ func (r response) arrived() bool {
 func (s *site) runClient(ctx context.Context, a access, paths []string, got func(response)) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	cmd, err := s.clientCommand(ctx, a, paths)
 	if err != nil {
 		return err
@@ -79,6 +81,7 @@ func (s *site) runClient(ctx context.Context, a access, paths []string, got func
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.Dir}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+
 	output, err := cmd.StderrPipe()
 	if err != nil {
 		return err
@@ -86,6 +89,7 @@ func (s *site) runClient(ctx context.Context, a access, paths []string, got func
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	other := readResponses(output, got)
 	if err := cmd.Wait(); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%s: %w\n%s", s.Client, err, other)
@@ -93,7 +97,7 @@ func (s *site) runClient(ctx context.Context, a access, paths []string, got func
 	return os.WriteFile(filepath.Join(s.Logs, s.Client+".log"), other, 0o644)
 }
 
-// readResponses returns the other lines.
+// readResponses calls got for each response in a client's output, and returns the other lines.
 func readResponses(output io.Reader, got func(response)) (other []byte) {
 	pattern := regexp.MustCompile(`response (\{.*\})`)
 	for lines := bufio.NewScanner(output); lines.Scan(); {
@@ -115,6 +119,7 @@ func (s *site) clientCommand(ctx context.Context, a access, paths []string) (*ex
 	if s.Client == chromium {
 		return s.chromiumCommand(ctx, a, string(job))
 	}
+
 	authority := filepath.Join(s.Dir, "trusted.pem")
 	cmd := exec.CommandContext(ctx, *python, "-c", curlCFFIScript, "https://"+s.Host, a.gateway.String(), authority, string(job))
 	return cmd, os.WriteFile(authority, a.authority, 0o644)
@@ -133,7 +138,9 @@ func (s *site) chromiumCommand(ctx context.Context, a access, job string) (*exec
 	if err != nil {
 		return nil, err
 	}
-	// Only the site goes through the gateway, and no other name resolves. So the browser's own requests end inside it.
+
+	// Only the site goes through the gateway, and no other name resolves, so the browser's own
+	// background requests never leave it.
 	script := fmt.Sprintf(`function FindProxyForURL(url, host) { return host == %q ? "PROXY %s" : "DIRECT" }`, s.Host, proxy)
 	return exec.CommandContext(ctx, chromium, "--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--user-data-dir="+profile, "--ignore-certificate-errors-spki-list="+key,
@@ -142,8 +149,8 @@ func (s *site) chromiumCommand(ctx context.Context, a access, job string) (*exec
 		"https://"+s.Host+startPath+"#"+url.PathEscape(job)), nil
 }
 
-// trustedKey verifies the chain that a route presents, and returns the hash of its last key. Chromium looks only at presented certificates,
-// which do not include the CA.
+// trustedKey verifies the certificate chain that a route presents, and returns the hash of its last
+// key. Chromium compares the hash only with the presented certificates, which do not include the CA.
 func trustedKey(ctx context.Context, route harness.Route, host string) (key string, err error) {
 	conn, err := harness.Dial(ctx, route.Gateway)
 	if err != nil {
@@ -153,21 +160,25 @@ func trustedKey(ctx context.Context, route harness.Route, host string) (key stri
 	if err := conn.Tunnel(net.JoinHostPort(host, "443"), route.Authorization); err != nil {
 		return "", err
 	}
+
 	secure := tls.Client(conn, &tls.Config{RootCAs: route.TLS.RootCAs, ServerName: host})
 	if err := secure.HandshakeContext(ctx); err != nil {
 		return "", err
 	}
+
 	chain := secure.ConnectionState().PeerCertificates
 	hash := sha256.Sum256(chain[len(chain)-1].RawSubjectPublicKeyInfo)
 	return base64.StdEncoding.EncodeToString(hash[:]), nil
 }
 
-// forward does what epx forward does until ctx ends, because Chromium takes no credentials from its command line. It returns the address.
+// forward works like epx forward until ctx ends, and returns its address. It is needed because
+// Chromium takes no credentials from its command line.
 func forward(ctx context.Context, gateway *url.URL) (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
 	}
+
 	dial := func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", gateway.Host)
 	}
@@ -176,10 +187,12 @@ func forward(ctx context.Context, gateway *url.URL) (string, error) {
 	return l.Addr().String(), nil
 }
 
-// teach shows the site the client's own handshake through a plain tunnel, and checks that it then rejects Go's over HTTP/2.
-func (s *site) teach(ctx context.Context, tunnel access) error {
+// showHandshake lets the site learn the client's own TLS handshake through a plain tunnel. It then
+// checks that the site rejects Go's handshake over HTTP/2.
+func (s *site) showHandshake(ctx context.Context, tunnel access) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*startTime)
 	defer cancel()
+
 	arrived := false
 	if err := s.runClient(ctx, tunnel, []string{"/first"}, func(r response) { arrived = r.arrived() }); err != nil {
 		return err
@@ -187,6 +200,7 @@ func (s *site) teach(ctx context.Context, tunnel access) error {
 	if !arrived {
 		return fmt.Errorf("%s got no page through a plain tunnel\n%s", s.Client, s.readLog(s.Client+".log")+s.readLog(accessLog))
 	}
+
 	if err := s.visit(); !errors.Is(err, errNoFrontPage) {
 		return errors.Join(errors.New("the site does not reject another client's handshake"), err)
 	}

@@ -24,19 +24,23 @@ import (
 
 const (
 	clients = 8
-	// overtime is how long a crawl goes on after its bound, so that a near miss shows as one.
+	// overtime is how long a crawl continues after its time bound, so that the result shows how
+	// near a miss was.
 	overtime = 10 * time.Second
-	// unmirroredTime ends a crawl that is to get no page, because the gateway retries each of its requests.
+	// unmirroredTime ends a crawl that is expected to get no page. The limit is needed because the
+	// gateway retries each of its requests.
 	unmirroredTime = 45 * time.Second
-	// settling is the time that the gateway gets to report its last bans, and the pool to act on them.
-	settling = 3 * time.Second
+	// settleTime is the time that the gateway gets to report its last bans, and that the pool gets
+	// to act on them.
+	settleTime = 3 * time.Second
 )
 
-// variant is how a crawl uses the gateway, and ends the names of its objects.
+// variant is how a crawl uses the gateway. It is also the suffix of the names of the crawl's objects.
 type variant string
 
 const (
-	// measured is the crawl that the bounds apply to. It uses mirror if the row has a client, and otherwise inspect.
+	// measured is the crawl that the bounds apply to. It uses mirror if the row has a client, and
+	// otherwise inspect.
 	measured variant = ""
 	tunnels  variant = "-tunnels"
 	// unmirrored uses inspect, for a row that has a client.
@@ -70,6 +74,7 @@ func (c *crawl) prepare(ctx context.Context, system *epxup.System) error {
 			return err
 		}
 	}
+
 	selector, err := c.createExits(ctx, system)
 	if err != nil {
 		return err
@@ -78,6 +83,7 @@ func (c *crawl) prepare(ctx context.Context, system *epxup.System) error {
 	if err != nil {
 		return err
 	}
+
 	c.tunnel = access{gateway, c.authority}
 	switch {
 	case c.variant == tunnels:
@@ -104,10 +110,11 @@ func (c *crawl) run(ctx context.Context) error {
 		return err
 	}
 	if c.Client != "" {
-		if err := c.teach(ctx, c.tunnel); err != nil {
+		if err := c.showHandshake(ctx, c.tunnel); err != nil {
 			return fmt.Errorf("%s: %w", c.Object, err)
 		}
 	}
+
 	limit := timeLimit(c.Bounds.Seconds)
 	if c.variant == unmirrored {
 		limit = unmirroredTime
@@ -117,15 +124,18 @@ func (c *crawl) run(ctx context.Context) error {
 	}
 	crawling, stop := context.WithTimeout(ctx, limit)
 	defer stop()
+
 	if c.baseline != nil {
-		// The retry loop begins at the same time, so that both meet the same load on the CPU.
+		// The retry loop begins at the same time, so that both run under the same CPU load.
 		if err := c.baseline.begin(ctx); err != nil {
 			return err
 		}
 		go c.stopWhenBehind(crawling, stop)
 	}
+
 	outage := make(chan error, 1)
 	go func() { outage <- c.runOutage(crawling, ctx) }()
+
 	c.result.statuses = tally{}
 	c.began = time.Now()
 	if c.Client == "" {
@@ -136,12 +146,14 @@ func (c *crawl) run(ctx context.Context) error {
 	} else {
 		err = c.runClient(crawling, c.access, paths, c.recordResponse)
 	}
+
 	c.result.seconds = time.Since(c.began).Seconds()
 	stop()
 	return errors.Join(err, <-outage, ctx.Err(), os.WriteFile(filepath.Join(c.Logs, "client.log"), c.log, 0o644))
 }
 
-// stopWhenBehind ends the crawl soon after the bound that the retry loop's time sets.
+// stopWhenBehind ends the crawl soon after it exceeds the bound that follows from the retry loop's
+// time.
 func (c *crawl) stopWhenBehind(ctx context.Context, stop func()) {
 	began := time.Now()
 	<-c.baseline.ended
@@ -154,7 +166,7 @@ func timeLimit(bound float64) time.Duration {
 	return time.Duration(bound*float64(time.Second)) + overtime
 }
 
-// fetchAll returns how many pages a second have arrived.
+// fetchAll requests each path once, and returns how many pages a second have arrived.
 func (c *crawl) fetchAll(ctx context.Context, paths []string) float64 {
 	began := time.Now()
 	var next, arrived atomic.Int64
@@ -163,6 +175,7 @@ func (c *crawl) fetchAll(ctx context.Context, paths []string) float64 {
 	if c.Every > 0 {
 		connections = 1
 	}
+
 	for range connections {
 		running.Go(func() {
 			own := &harness.Crawler{Route: c.access.route(), Cookie: c.Cookie}
@@ -186,9 +199,11 @@ func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path stri
 		own.Site = net.JoinHostPort(host, "443")
 		own.TLS = &tls.Config{RootCAs: own.TLS.RootCAs, ServerName: host}
 	}
+
 	began := time.Now()
 	resp, err := own.Get(ctx, path)
 	took := time.Since(began).Seconds()
+
 	arrived = resp.Code == http.StatusOK && string(resp.Body) == page(path)
 	status := resp.Status
 	switch {
@@ -199,6 +214,7 @@ func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path stri
 	case resp.Code == http.StatusOK && !arrived:
 		status = "200 without the page"
 	}
+
 	c.record(arrived, status, took, fmt.Sprintf("%s %.3fs %s%s %q tries=%s result=%s proxy=%s error=%v", began.Format("15:04:05.000"), took, host, path, status,
 		resp.Header.Get("X-Egress-Tries"), resp.Header.Get("X-Egress-Result"), resp.Header.Get("X-Egress-Proxy"), err))
 	return arrived
@@ -235,12 +251,13 @@ func describe(err error) string {
 
 // collect adds what the servers and the pool have seen to the result.
 func (c *crawl) collect(ctx context.Context, system *epxup.System) error {
-	if !harness.Wait(ctx, settling) {
+	if !harness.Wait(ctx, settleTime) {
 		return ctx.Err()
 	}
 	if err := c.alive(ctx); err != nil {
 		return err
 	}
+
 	c.result.requests, c.result.rejected, c.result.rejectedByExit = countRequests(c.readLog(accessLog))
 	c.result.firewalled = firewalled(c.readLog(fail2banLog))
 	if c.baseline != nil {

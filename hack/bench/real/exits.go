@@ -18,20 +18,22 @@ const (
 	mostListed = 126
 )
 
-// Exit returns the address of the site's listed exit with the number n, from 1.
+// Exit returns the address of the site's listed exit number n, counted from 1.
 func (s *site) Exit(n int) string {
 	address := s.exits.Addr().As4()
 	address[3] = byte(n)
 	return netip.AddrFrom4(address).String()
 }
 
-// createExits blocks until the site's exits are ready, and returns the flag of epx url that selects them.
+// createExits blocks until the site's exits are ready, and returns the flag of epx url that selects
+// them.
 func (s *site) createExits(ctx context.Context, system *epxup.System) (selector string, err error) {
 	// Probes get the interval that they have outside a demo.
 	probes := []string{"--probe-url", system.Up.Site + "/healthy", "--probe-interval", "30s"}
 	if s.Listed > 0 {
 		return "--attr=source=" + s.Object, s.importList(ctx, system, probes)
 	}
+
 	args := append([]string{"create", "pool", s.Object, "--provider", s.Object, "--replicas", strconv.Itoa(poolSize)}, probes...)
 	if s.Rotate {
 		args = append(args, "--rotate-after-bans", "1", "--rotate-max-per-hour", "100")
@@ -59,6 +61,7 @@ func (s *site) startListed(ctx context.Context, program string) (list []string, 
 		if i < s.Dead {
 			continue
 		}
+
 		proxy, err := sandbox.Launch(ctx, program, nil, "--listen", address, "--exit-address", exit, "--allow-destinations", "127.0.0.0/8")
 		if err != nil {
 			return nil, err

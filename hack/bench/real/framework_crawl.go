@@ -32,7 +32,8 @@ var (
 	scrapyPython = flag.String("scrapy-python", "python3", "the Python `program` that has Scrapy")
 )
 
-// framework is a crawler that users run today. Its script reads a job from standard input, and prints each page as a response.
+// framework is a crawler that users run today. Its script reads a job from standard input, and
+// prints each page as a response.
 type framework struct {
 	name, interpreter string
 	// file is the name under which the interpreter gets the script.
@@ -91,7 +92,7 @@ func (c *frameworkCrawl) startProxies(ctx context.Context, proxyProgram, probe s
 	return pool.All, nil
 }
 
-// run measures the whole command, and so includes the start of the framework and of epx.
+// run measures the whole command, so the time includes the start of the framework and of epx.
 func (c *frameworkCrawl) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, longestCrawl, errors.New("the crawl has taken too long"))
 	defer cancel()
@@ -99,9 +100,11 @@ func (c *frameworkCrawl) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	began := time.Now()
 	output, runErr := cmd.CombinedOutput()
 	c.result.seconds = time.Since(began).Seconds()
+
 	arrived := map[string]bool{}
 	log := readResponses(bytes.NewReader(output), func(r response) {
 		if r.arrived() {
@@ -111,6 +114,7 @@ func (c *frameworkCrawl) run(ctx context.Context) error {
 	if runErr != nil {
 		return fmt.Errorf("%s: %w\n%s", c.Object, errors.Join(runErr, context.Cause(ctx)), log)
 	}
+
 	c.result.pages = len(arrived)
 	_, rejected, _ := countRequests(c.readLog(accessLog))
 	c.result.rejected = rejected.total()
@@ -129,10 +133,12 @@ func (c *frameworkCrawl) command(ctx context.Context) (*exec.Cmd, error) {
 	for i, path := range paths {
 		urls[i] = "https://" + c.Host + path
 	}
+
 	script := filepath.Join(c.Dir, c.framework.file)
 	if err := os.WriteFile(script, []byte(c.framework.script), 0o644); err != nil {
 		return nil, err
 	}
+
 	args := []string{c.framework.interpreter, script}
 	ownProxies := c.proxies
 	if len(c.gateway) > 0 {
@@ -152,6 +158,7 @@ func (c *frameworkCrawl) command(ctx context.Context) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = c.Dir
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.Dir, "TMPDIR=" + c.Dir}

@@ -1,4 +1,5 @@
-// Crawls the job on standard input with Crawlee, and prints each page. Behind epx run, the job has no proxies.
+// Crawls the job on standard input with Crawlee, and prints each page. Behind epx run, the job has
+// no proxies.
 import { json } from 'node:stream/consumers';
 import { Configuration, HttpCrawler, ProxyConfiguration } from '@crawlee/http';
 

@@ -19,7 +19,8 @@ const probeAddress = "127.87.0.3"
 // frameworkPair has a framework's two crawls of one row, which run at the same time.
 type frameworkPair struct{ alone, behind *frameworkCrawl }
 
-// measureFrameworks lets each framework crawl each row alone and behind epx run. The frameworks run side by side.
+// measureFrameworks lets each framework crawl each row alone and behind epx run. The frameworks run
+// side by side.
 func measureFrameworks(ctx context.Context, o options, sites *siteList, rows []row) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -27,6 +28,7 @@ func measureFrameworks(ctx context.Context, o options, sites *siteList, rows []r
 	if err != nil {
 		return err
 	}
+
 	gateway := []string{cmp.Or(o.epx, filepath.Join(sites.Dir, "epx")), "run", "--inspect", "--probe-url", probe.String()}
 	all := frameworks()
 	pairs := make([][]frameworkPair, len(all))
@@ -44,12 +46,14 @@ func measureFrameworks(ctx context.Context, o options, sites *siteList, rows []r
 	if err := sites.makeResolvable(); err != nil {
 		return err
 	}
+
 	harness.Note("starting the servers and proxies for Scrapy and Crawlee")
 	proxyProgram := filepath.Join(sites.Dir, "egress-proxy")
 	prepare := func(i int) error { return crawls[i].prepare(ctx, proxyProgram, probe.Host) }
 	if err := harness.Each(ctx, len(crawls), preparers, prepare); err != nil {
 		return err
 	}
+
 	harness.Note("crawling with them")
 	results := make([][]comparison, len(all))
 	problems := make([]error, len(all))
@@ -58,6 +62,7 @@ func measureFrameworks(ctx context.Context, o options, sites *siteList, rows []r
 		running.Go(func() { results[i], problems[i] = compareInTurn(ctx, pairs[i]) })
 	}
 	running.Wait()
+
 	for i, f := range all {
 		if len(results[i]) > 0 {
 			problems[i] = errors.Join(problems[i], reportFramework(f.name, results[i]))
@@ -75,7 +80,8 @@ func newFrameworkPair(sites *siteList, f framework, r row, gateway []string) (fr
 	}, errors.Join(aloneErr, behindErr)
 }
 
-// compareInTurn runs one row at a time. Crawlers that are short of CPU time exceed no limit, and take the same time on both sides.
+// compareInTurn runs one row at a time. Crawlers that are short of CPU time would exceed no rate
+// limit, and would take the same time on both sides.
 func compareInTurn(ctx context.Context, pairs []frameworkPair) (results []comparison, problems error) {
 	for _, pair := range pairs {
 		name := pair.alone.framework.name + "_" + pair.alone.Name

@@ -19,7 +19,8 @@ const (
 	// mostFrameworkTime bounds a framework's time behind the gateway over the timed rows without
 	// mock proxies, as a multiple of its time alone.
 	mostFrameworkTime = 1.25
-	// frameworkSpeedGoal is the share of its pages a second that a framework should keep behind the gateway in each row. It fails nothing.
+	// frameworkSpeedGoal is the share of its pages a second that a framework should keep behind the
+	// gateway in each row. Missing it is not an error.
 	frameworkSpeedGoal = 0.8
 )
 
@@ -27,7 +28,7 @@ const (
 type frameworkResult struct {
 	pages, rejected int
 	seconds         float64
-	// tunnels is how many the proxies were asked for. Only mock proxies count them.
+	// tunnels is how many tunnels the proxies were asked for. Only mock proxies count them.
 	tunnels int
 }
 
@@ -35,7 +36,7 @@ func (r frameworkResult) plus(other frameworkResult) frameworkResult {
 	return frameworkResult{pages: r.pages + other.pages, rejected: r.rejected + other.rejected, seconds: r.seconds + other.seconds}
 }
 
-// beats reports whether the crawl has got all pages of a row in less than the row's least time.
+// beats reports whether the crawl got all pages of a row in less than the row's LeastSeconds.
 func (r frameworkResult) beats(of row) bool {
 	return r.pages == of.Pages && r.seconds < of.LeastSeconds
 }
@@ -116,8 +117,8 @@ func (c *comparison) add(other comparison) {
 	c.behind = c.behind.plus(other.behind)
 }
 
-// frameworkSums add up a framework's rows without mock proxies. A large gain in one of the others
-// would hide a loss in these.
+// frameworkSums adds up a framework's rows that have no mock proxies. A large gain in a row with
+// mock proxies would hide a loss in these.
 type frameworkSums struct {
 	// total has all of those rows.
 	total comparison
@@ -148,7 +149,8 @@ func (s frameworkSums) missed() []string {
 	})
 }
 
-// reportFramework prints the figures and a table of them. It returns an error if their sum has missed a bound.
+// reportFramework prints the figures and a table of them. It returns an error if their sum has
+// missed a bound.
 func reportFramework(name string, rows []comparison) error {
 	sums := sumsOf(name, rows)
 	for _, sum := range []comparison{sums.total, sums.timed} {

@@ -34,8 +34,8 @@ class Proxy:
 class Rotation:
     """Takes the proxies in turn. This middleware is our own, because Scrapy has no rotation.
 
-    After a failure, the request goes to the end of the queue, and the proxy is in cooldown for Retry-After or for
-    1, 2, 4 ... 60 seconds.
+    After a failure, the request goes to the end of the queue, and the proxy is in cooldown for
+    Retry-After or for 1, 2, 4 ... 60 seconds.
     """
 
     def __init__(self) -> None:
@@ -63,7 +63,7 @@ class Rotation:
 
     def retry(self, request: Request, retry_after: int) -> Request | None:
         proxy = request.meta["rotation_proxy"]
-        # The other requests that were under way through the proxy do not prolong its cooldown.
+        # Other requests that were in progress through the proxy do not prolong its cooldown.
         if proxy.cooldown_ends <= time.monotonic():
             proxy.cooldown_ends = time.monotonic() + (retry_after or min(2**proxy.failures, LONGEST_COOLDOWN))
             proxy.failures += 1

@@ -22,7 +22,8 @@ func (s *site) readLog(name string) string {
 	return string(text)
 }
 
-// countRequests reads an access log. It returns how many requests came from exits, and counts those that got no page by status and by exit.
+// countRequests reads an access log. It returns how many requests came from exits. Those that got
+// no page are also counted by status and by exit.
 func countRequests(log string) (requests int, rejected, byExit tally) {
 	rejected = tally{}
 	byExit = tally{}
@@ -31,6 +32,7 @@ func countRequests(log string) (requests int, rejected, byExit tally) {
 		if len(fields) < 3 || !strings.HasPrefix(fields[0], exitNetwork) {
 			continue
 		}
+
 		requests++
 		status := fields[1]
 		// nginx logs 499 and HAProxy -1 if the client left before the response.

@@ -19,23 +19,27 @@ import (
 )
 
 const (
-	// longestRun bounds a run, apart from building the programs. longestCrawl leaves enough of it for the start.
+	// longestRun is the time limit of a run, not counting the build of the programs. longestCrawl
+	// is the limit of one crawl, and leaves enough time for the start.
 	longestRun   = 15 * time.Minute
 	longestCrawl = 7 * time.Minute
 	// preparers is how many crawls are prepared at a time.
 	preparers = 12
-	// spacing is the time between the starts of two crawls. If all began at once, they would be too short of CPU time to exceed the limits.
+	// spacing is the time between the starts of two crawls. If all began at once, they would have
+	// too little CPU time to exceed the servers' limits.
 	spacing = 750 * time.Millisecond
-	// quietAfter is when most crawls have ended. A row with LoopSpeed begins then, because its many handshakes would measure the CPU.
+	// quietAfter is the time by which most crawls have ended. A row with LoopSpeed begins then,
+	// because it has so many handshakes that a busy CPU would limit it.
 	quietAfter = 170 * time.Second
 )
 
-// measureAll runs inside the namespaces. It stops nothing, because every process ends with them.
+// measureAll runs inside the namespaces. It stops no process, because they all end with the namespaces.
 func measureAll(ctx context.Context, o options, p plan) error {
 	rows, err := selectRows(o)
 	if err != nil {
 		return err
 	}
+
 	if len(rows.proxies) > 0 {
 		err = measureProxies(ctx, o, p, rows.proxies)
 	}
@@ -56,14 +60,17 @@ func measureServers(ctx context.Context, o options, sites *siteList, rows []row)
 	if err != nil {
 		return err
 	}
+
 	system := epxup.New(&harness.Sandbox{Dir: sites.Dir})
-	// epx up saves memory with frequent garbage collections. With so many pools, those of its API server would take the crawls' CPU time.
+	// epx up saves memory with frequent garbage collections. With so many pools, those of its API
+	// server would take the crawls' CPU time.
 	system.Env = []string{"GOGC=200"}
 	defer func() {
 		if err := os.CopyFS(filepath.Join(sites.Logs, "epx"), os.DirFS(system.Dir.Logs())); err != nil {
 			harness.Note("cannot keep the logs of epx up: %v", err)
 		}
 	}()
+
 	err = prepareAll(ctx, o, system, crawls)
 	if err == nil {
 		err = crawlAll(ctx, o, system, crawls)
@@ -74,10 +81,11 @@ func measureServers(ctx context.Context, o options, sites *siteList, rows []row)
 	if err != nil {
 		return err
 	}
+
 	return report(crawls)
 }
 
-// newCrawls also makes the sites' host names resolve.
+// newCrawls creates the crawls of the rows, and makes the sites' host names resolve.
 func newCrawls(o options, sites *siteList, rows []row) (crawls []*crawl, err error) {
 	for _, r := range rows {
 		for _, v := range r.variants(o) {
@@ -122,14 +130,17 @@ func prepareAll(ctx context.Context, o options, system *epxup.System, crawls []*
 	if err := system.Start(ctx, exits, authorities, fmt.Sprint("--gateway-arg=--access-log=", o.logs != "")); err != nil {
 		return err
 	}
+
 	harness.Note("starting the servers and pools")
 	return harness.Each(ctx, len(crawls), preparers, func(i int) error { return crawls[i].prepare(ctx, system) })
 }
 
-// crawlAll runs the rows with real clients after the others, whose timing a browser's use of the CPU would disturb.
+// crawlAll runs the rows with real clients last, because a browser's CPU use would disturb the
+// timing of the others.
 func crawlAll(ctx context.Context, o options, system *epxup.System, crawls []*crawl) error {
 	harness.Note("crawling")
 	defer watch(ctx, system, o.watch, "status")()
+
 	var first, last []*crawl
 	for _, c := range crawls {
 		if c.Client == "" {
@@ -138,6 +149,7 @@ func crawlAll(ctx context.Context, o options, system *epxup.System, crawls []*cr
 			last = append(last, c)
 		}
 	}
+
 	if err := crawlTogether(ctx, o, system, first); err != nil {
 		return err
 	}
@@ -147,7 +159,8 @@ func crawlAll(ctx context.Context, o options, system *epxup.System, crawls []*cr
 	return endBaselines(ctx, crawls)
 }
 
-// endBaselines stops the retry loops, which have run for as long as any crawl has, and records their final results.
+// endBaselines stops the retry loops, which have run for as long as any crawl has, and records
+// their final results.
 func endBaselines(ctx context.Context, crawls []*crawl) error {
 	return harness.Each(ctx, len(crawls), len(crawls), func(i int) error {
 		c := crawls[i]
@@ -172,9 +185,11 @@ func crawlTogether(ctx context.Context, o options, system *epxup.System, crawls 
 		if !harness.Wait(ctx, start) {
 			return ctx.Err()
 		}
+
 		if c.variant != measured {
 			return c.run(ctx)
 		}
+
 		top := []string{"top", "--site", c.Host}
 		if c.Hosts > 1 {
 			top = []string{"top"}
@@ -185,6 +200,7 @@ func crawlTogether(ctx context.Context, o options, system *epxup.System, crawls 
 		if err != nil {
 			return err
 		}
+
 		c.explain()
 		if o.logs == "" {
 			return nil
@@ -194,11 +210,13 @@ func crawlTogether(ctx context.Context, o options, system *epxup.System, crawls 
 	})
 }
 
-// watch prints the output of an epx command at an interval, and once more when stop is called. With an interval of 0 it does nothing.
+// watch prints the output of an epx command at an interval, and once more when stop is called. With
+// an interval of 0 it does nothing.
 func watch(ctx context.Context, system *epxup.System, interval time.Duration, args ...string) (stop func()) {
 	if interval <= 0 {
 		return func() {}
 	}
+
 	waiting, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {

@@ -14,7 +14,8 @@ import (
 //go:embed npm/package.json npm/package-lock.json
 var npmPackages embed.FS
 
-// installPackages installs the pinned npm packages into a parent of the sites' directories, where Node.js looks for them.
+// installPackages installs the pinned npm packages into a parent of the sites' directories, where
+// Node.js looks for them.
 func installPackages(ctx context.Context, dir string) error {
 	files, err := fs.Sub(npmPackages, "npm")
 	if err != nil {
@@ -23,6 +24,7 @@ func installPackages(ctx context.Context, dir string) error {
 	if err := os.CopyFS(dir, files); err != nil {
 		return err
 	}
+
 	npm := exec.CommandContext(ctx, "npm", "ci", "--engine-strict", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier")
 	npm.Dir = dir
 	if out, err := npm.CombinedOutput(); err != nil {

@@ -21,13 +21,14 @@ import (
 )
 
 const (
-	// longestProxyRun lets a gateway that misses every bound finish.
+	// longestProxyRun is long enough even for a gateway that misses every bound.
 	longestProxyRun = 4 * time.Minute
-	// downTime is how long a proxy stays away when it restarts. It is enough for three failed probes.
+	// downTime is how long a proxy is down when it restarts. It is enough for three failed probes.
 	downTime = 4 * time.Second
 	// steadyTime is how long the crawl runs before a restart, and after the first page that follows it.
 	steadyTime = 2 * time.Second
-	// proxyClients fetch a page every pageInterval each, which leaves the CPU to the other rows.
+	// Each of the proxyClients clients fetches a page every pageInterval, which leaves CPU time for
+	// the other rows.
 	proxyClients, pageInterval = 4, 100 * time.Millisecond
 )
 
@@ -38,7 +39,7 @@ type proxyCrawl struct {
 	// Address is where the proxy listens. Dir has its files, and Logs its logs.
 	Number             int
 	Address, Dir, Logs string
-	// client leads through gateway.
+	// client sends its requests through gateway.
 	gateway *harness.Gateway
 	client  *http.Client
 	// restarting is the running program that the row restarts.
@@ -64,6 +65,7 @@ func measureProxies(ctx context.Context, o options, p plan, rows []proxyRow) err
 	if err != nil {
 		return err
 	}
+
 	var crawls []*proxyCrawl
 	for _, r := range rows {
 		for _, scheme := range []string{"http", "https"} {
@@ -74,6 +76,7 @@ func measureProxies(ctx context.Context, o options, p plan, rows []proxyRow) err
 			crawls = append(crawls, c)
 		}
 	}
+
 	each := func(workers int, do func(*proxyCrawl) error) error {
 		return harness.Each(ctx, len(crawls), workers, func(i int) error {
 			if err := do(crawls[i]); err != nil {
@@ -82,15 +85,18 @@ func measureProxies(ctx context.Context, o options, p plan, rows []proxyRow) err
 			return nil
 		})
 	}
+
 	harness.Note("starting the real proxies")
 	epx := harness.Epx(cmp.Or(o.epx, filepath.Join(p.Dir, "epx")))
 	if err := each(preparers, func(c *proxyCrawl) error { return c.prepare(ctx, epx, caFile) }); err != nil {
 		return err
 	}
+
 	harness.Note("crawling through them")
 	if err := each(len(crawls), func(c *proxyCrawl) error { return c.crawl(ctx) }); err != nil {
 		return err
 	}
+
 	return reportProxies(crawls)
 }
 
@@ -99,11 +105,13 @@ func (c *proxyCrawl) prepare(ctx context.Context, epx harness.Epx, caFile string
 	if err := errors.Join(os.MkdirAll(c.Logs, 0o755), os.MkdirAll(c.Dir, 0o755), os.Chmod(c.Dir, 0o777|os.ModeSticky)); err != nil {
 		return err
 	}
+
 	setup := exec.CommandContext(ctx, "/bin/sh", "-c", c.setup)
 	setup.Dir = c.Dir
 	if out, err := setup.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", c.setup, err, out)
 	}
+
 	var parent *harness.Program
 	if c.parent != nil {
 		if parent, err = c.start(ctx, *c.parent, parentPort); err != nil {
@@ -116,6 +124,7 @@ func (c *proxyCrawl) prepare(ctx context.Context, epx harness.Epx, caFile string
 	if c.restartsParent {
 		c.restarting = parent
 	}
+
 	proxy := c.scheme + "://" + net.JoinHostPort(c.Address, proxyPort)
 	c.gateway, err = epx.Start(ctx, &harness.Sandbox{Dir: c.Dir}, "--inspect", "--proxy", proxy, "--probe-url", "https://"+probeHost+"/", "--site-ca-file", caFile)
 	if err != nil {
@@ -138,14 +147,17 @@ func (c *proxyCrawl) start(ctx context.Context, v server, port string) (*harness
 	return program, nil
 }
 
-// crawl asks for dead links while the gateway knows nothing about its proxy, and again after a page. Then the proxy restarts.
+// crawl requests dead links while the gateway knows nothing about its proxy, and again after one
+// page. It then restarts the proxy during a crawl.
 func (c *proxyCrawl) crawl(ctx context.Context) (err error) {
 	c.fetchDeadLinks(ctx, firstDeadHost, "unknown-first.test")
 	c.fetchPage(ctx)
 	c.fetchDeadLinks(ctx, laterDeadHost, "unknown-later.test")
+
 	if err := c.crawlThroughRestart(ctx); err != nil {
 		return err
 	}
+
 	c.result.summary, err = c.gateway.Stop()
 	c.log = append(c.log, c.result.summary...)
 	return errors.Join(err, os.WriteFile(filepath.Join(c.Logs, "client.log"), c.log, 0o644))
@@ -157,6 +169,7 @@ func (c *proxyCrawl) fetchDeadLinks(ctx context.Context, dead, unknown string) {
 		c.get(ctx, host, "/")
 		*slowest = max(*slowest, time.Since(began).Seconds())
 	}
+
 	var both sync.WaitGroup
 	both.Go(func() { fetch(dead, &c.result.deadHost) })
 	both.Go(func() { fetch(unknown, &c.result.unknownName) })
@@ -166,6 +179,7 @@ func (c *proxyCrawl) fetchDeadLinks(ctx context.Context, dead, unknown string) {
 func (c *proxyCrawl) crawlThroughRestart(ctx context.Context) error {
 	c.lastPage = time.Now()
 	c.result.longestGap = 0
+
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	crawling, stop := context.WithCancel(ctx)
@@ -177,10 +191,12 @@ func (c *proxyCrawl) crawlThroughRestart(ctx context.Context) error {
 			}
 		})
 	}
+
 	harness.Wait(ctx, steadyTime)
 	if err := c.restart(ctx); err != nil {
 		return err
 	}
+
 	for back := time.Now(); !c.hasPageSince(back); {
 		if !harness.Wait(ctx, pageInterval) {
 			return errors.New("no page has arrived since the restart")
@@ -195,8 +211,9 @@ func (c *proxyCrawl) restart(ctx context.Context) error {
 	if c.restartsParent {
 		v, port = *c.parent, parentPort
 	}
+
 	began := time.Now()
-	_ = c.restarting.Stop() // Some report the signal as their exit status.
+	_ = c.restarting.Stop() // Some programs report the signal as their exit status.
 	harness.Wait(ctx, downTime)
 	_, err := c.start(ctx, v, port)
 	c.result.restart = time.Since(began).Seconds()
@@ -214,7 +231,9 @@ func (c *proxyCrawl) fetchPage(ctx context.Context) {
 	c.asked++
 	path := fmt.Sprint("/page/", c.asked)
 	c.mu.Unlock()
+
 	body := c.get(ctx, liveHost, path)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if body != page(path) {
@@ -230,6 +249,7 @@ func (c *proxyCrawl) fetchPage(ctx context.Context) {
 func (c *proxyCrawl) get(ctx context.Context, host, path string) string {
 	began := time.Now()
 	status, body, err := c.exchange(ctx, c.urlScheme+"://"+host+path)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.log = fmt.Appendf(c.log, "%s %.3fs %s%s %s error=%v\n", began.Format("15:04:05.000"), time.Since(began).Seconds(), host, path, status, err)

@@ -19,9 +19,11 @@ const slowestDeadLink, mostRestartCost = 6, 3
 
 // proxyResult is what the client has seen of one crawl through a real proxy.
 type proxyResult struct {
-	// deadHost and unknownName are the seconds of the slowest such link.
+	// deadHost and unknownName are the seconds of the slowest link to a dead host and to an unknown
+	// name.
 	deadHost, unknownName float64
-	// restart is for how many seconds the proxy was away, and longestGap the longest time without a page.
+	// restart is the seconds for which the proxy was down, and longestGap is the longest time
+	// without a page.
 	restart, longestGap float64
 	pages, lost         int
 	// summary is what epx run has printed.
@@ -38,8 +40,9 @@ func (r proxyResult) countedPages() int {
 	return n
 }
 
-// accusations counts the lines of the summary that state a finding about the site that has always worked.
-func (r proxyResult) accusations() int { return strings.Count(r.summary, "epx: "+liveHost+" ") }
+// siteFindings counts the lines of the summary that state a finding about the site, which has
+// always worked.
+func (r proxyResult) siteFindings() int { return strings.Count(r.summary, "epx: "+liveHost+" ") }
 
 func (r proxyResult) figures() []figure {
 	return []figure{
@@ -48,11 +51,12 @@ func (r proxyResult) figures() []figure {
 		{"restart_cost_seconds", r.longestGap - r.restart, math.Inf(-1), mostRestartCost},
 		{"lost", float64(r.lost), 0, 0},
 		{"false_pages", float64(r.countedPages() - r.pages), 0, 0},
-		{"site_blamed", float64(r.accusations()), 0, 0},
+		{"site_blamed", float64(r.siteFindings()), 0, 0},
 	}
 }
 
-// reportProxies prints the figures and a table of them. It returns an error if a row has missed a bound.
+// reportProxies prints the figures and a table of them. It returns an error if a row has missed a
+// bound.
 func reportProxies(crawls []*proxyCrawl) error {
 	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "# ROW\tDEAD HOST\tUNKNOWN NAME\tRESTART COST\tLOST\tFALSE PAGES\tSITE BLAMED\tMISSED")
@@ -70,6 +74,7 @@ func reportProxies(crawls []*proxyCrawl) error {
 			failed = append(failed, c.title())
 		}
 	}
+
 	if err := table.Flush(); err != nil || len(failed) == 0 {
 		return err
 	}

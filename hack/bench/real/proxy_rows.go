@@ -4,15 +4,18 @@ package main
 
 import "github.com/egress-proxies/egress-proxies-operator/hack/needs"
 
-// proxyRow is a real proxy. The templates of its servers are in proxies.tmpl, and get a proxyCrawl.
+// proxyRow describes a real proxy. The templates of its servers are in proxies.tmpl, and are
+// executed with a proxyCrawl.
 type proxyRow struct {
 	name, scheme string
-	// proxy listens at proxyPort. parent, unless it is nil, listens at parentPort and carries the proxy's connections.
+	// proxy listens at proxyPort. parent, unless it is nil, listens at parentPort and carries the
+	// proxy's connections.
 	proxy  server
 	parent *server
 	// restartsParent says that the parent restarts in place of the proxy.
 	restartsParent bool
-	// setup is a shell command that runs in the crawl's directory first, and tools are the further programs that the row needs.
+	// setup is a shell command that runs in the crawl's directory first, and tools are the further
+	// programs that the row needs.
 	setup string
 	tools []needs.Need
 }
@@ -27,6 +30,7 @@ func proxyRows() []proxyRow {
 	socksParent := program("microsocks", "microsocks", "-i {{.Address}} -p "+parentPort)
 	// sshd insists on an absolute path.
 	sshd := program("/usr/sbin/sshd", "openssh-server", "-D -e -f {{.Dir}}/sshd.conf", "sshd.conf")
+
 	return []proxyRow{
 		{name: "proxy_squid", scheme: "http", proxy: program("squid", "squid", "-N -n bench{{.Number}} -f {{.Dir}}/squid.conf", "squid.conf")},
 		{name: "proxy_tinyproxy", scheme: "http", proxy: program("tinyproxy", "tinyproxy-bin", "-d -c {{.Dir}}/tinyproxy.conf", "tinyproxy.conf")},

@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// The hosts that the real proxies lead to. Every other name is unknown.
+// These are the hosts that can be reached through the real proxies. Every other name is unknown.
 const (
 	liveHost, probeHost = "shop.test", "probe.test"
 	// Nothing listens at the address of these.
@@ -31,12 +31,14 @@ func startWeb(dir string) (caFile string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	plain, plainErr := net.Listen("tcp", liveAddress+":80")
 	secure, secureErr := tls.Listen("tcp", liveAddress+":443", config)
 	resolver, resolverErr := net.ListenPacket("udp", resolverAddress+":53")
 	if err := errors.Join(plainErr, secureErr, resolverErr); err != nil {
 		return "", err
 	}
+
 	web := &http.Server{ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/html")
 		fmt.Fprint(w, page(r.URL.Path))
@@ -55,7 +57,8 @@ func startWeb(dir string) (caFile string, err error) {
 		replaceFile("/etc/resolv.conf", filepath.Join(dir, "resolv.conf"), fmt.Appendln(nil, "nameserver", resolverAddress)))
 }
 
-// denyNames answers each DNS query with NXDOMAIN. Without a resolver, a proxy would report a timeout instead of an unknown name.
+// denyNames answers each DNS query with NXDOMAIN. Without a resolver, a proxy would report a
+// timeout instead of an unknown name.
 func denyNames(conn net.PacketConn) {
 	const headerSize, recursiveResponse, noSuchName = 12, 0x81, 0x83
 	message := make([]byte, 512)
@@ -67,7 +70,7 @@ func denyNames(conn net.PacketConn) {
 		if n >= headerSize {
 			message[2] = recursiveResponse
 			message[3] = noSuchName
-			_, _ = conn.WriteTo(message[:n], from) // The proxy asks again.
+			_, _ = conn.WriteTo(message[:n], from) // The proxy repeats a query that gets no response.
 		}
 	}
 }

@@ -23,6 +23,7 @@ func TestTheInstallerHasWhatTheRowsNeed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if unknown := needs.Unknown(string(script), rows.needed()); len(unknown) > 0 {
 		t.Errorf("hack/install lacks %v", unknown)
 	}
@@ -67,6 +68,7 @@ func TestEachBoundCanBeMissed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for want, change := range map[string]func(*result){
 		"":                                     func(*result) {},
 		"pages 199 < 200":                      func(r *result) { r.pages-- },
@@ -79,6 +81,7 @@ func TestEachBoundCanBeMissed(t *testing.T) {
 	} {
 		got := result{pages: 200, members: make([]epxup.Member, poolSize), firewalled: firewalled("NOTICE  [a] Ban 127.85.1.1\n")}
 		change(&got)
+
 		if missed := strings.Join(rows[0].missed(got), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)
 		}
@@ -90,6 +93,7 @@ func TestTheRetryLoopAndTheBansSetBounds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for want, change := range map[string]func(*result){
 		"":                       func(*result) {},
 		"seconds 61 > 60":        func(r *result) { r.seconds = 61 },
@@ -107,6 +111,7 @@ func TestTheRetryLoopAndTheBansSetBounds(t *testing.T) {
 		finished := retryloop.Progress{ArrivedAt: map[int]time.Duration{0: 20 * time.Second}, Finished: true, LastPage: 20 * time.Second}
 		got.loop = &loopResult{Progress: finished, firewalled: 1}
 		change(&got)
+
 		if missed := strings.Join(rows[0].missed(got), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)
 		}
@@ -126,6 +131,7 @@ func TestEachBoundOfAProxyCanBeMissed(t *testing.T) {
 	} {
 		got := proxyResult{restart: 4, longestGap: 5, pages: 50, summary: "epx: 50 pages, 0 blocked, 4 failed\n"}
 		change(&got)
+
 		if missed := strings.Join(outOfBounds(got.figures()), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)
 		}

@@ -44,7 +44,8 @@ type result struct {
 	seconds, slowest float64
 	// pageRate and searchRate are the pages a second of the row's two paths.
 	pageRate, searchRate float64
-	// requests and rejected come from the access log, which has nothing that a firewall or a stopped server has turned away.
+	// requests and rejected come from the access log, which lacks the requests that a firewall or a
+	// stopped server has rejected.
 	requests                 int
 	rejected, rejectedByExit tally
 	firewalled               []string
@@ -56,7 +57,8 @@ type result struct {
 
 func (r result) bought() int { return max(0, len(r.members)-poolSize) }
 
-// replacedInVain counts the replaced exits that were not banned. A replacement can exist before the old exit begins to drain.
+// replacedInVain counts the replaced exits that were not banned. It also considers the exits that
+// were bought, because a replacement can exist before the old exit begins to drain.
 func (r result) replacedInVain(banned []string) (n int) {
 	for _, member := range r.members {
 		if member.Removed && !slices.Contains(banned, member.Address) {
@@ -66,7 +68,8 @@ func (r result) replacedInVain(banned []string) (n int) {
 	return max(n, r.bought()-len(banned))
 }
 
-// mostSeconds returns the bound on the time of a crawl. A retry loop that is still running has taken longer than the crawl, and lowers no bound.
+// mostSeconds returns the bound on the time of a crawl. A retry loop that is still running has
+// taken longer than the crawl, so it does not lower the bound.
 func (r row) mostSeconds(loop *loopResult) float64 {
 	if r.KeepUp && loop.Finished {
 		return min(r.Bounds.Seconds, r.Margin.Times*loop.LastPage.Seconds()+r.Margin.Seconds)
@@ -80,7 +83,7 @@ type figure struct {
 	value, least, most float64
 }
 
-// figures returns those of a row's crawl with inspection.
+// figures returns the figures of a row's crawl with inspection.
 func (r row) figures(got result) []figure {
 	none := math.Inf(1)
 	all := []figure{
@@ -90,6 +93,7 @@ func (r row) figures(got result) []figure {
 		{"seconds", got.seconds, 0, r.mostSeconds(got.loop)},
 		{"slowest_seconds", got.slowest, 0, r.Bounds.Slowest},
 	}
+
 	if r.isTimed() {
 		all[0].least = 0
 		all = append(all, figure{"share_in_window", float64(got.inWindow) / r.Window.Possible, r.Window.Share, none})
@@ -100,6 +104,7 @@ func (r row) figures(got result) []figure {
 			figure{"search_speed", got.searchRate * r.Search.Seconds / float64(r.Search.Pages), leastShare, none},
 			figure{"unlimited_speed", got.pageRate * r.PageTime.Seconds() / clients, leastShare, none})
 	}
+
 	banned := got.firewalled
 	if r.Bans {
 		banned = slices.Collect(maps.Keys(got.rejectedByExit))
@@ -110,6 +115,7 @@ func (r row) figures(got result) []figure {
 	if r.Fail2ban != "" || r.Bans {
 		all = append(all, figure{"replaced_in_vain", float64(got.replacedInVain(banned)), 0, 0})
 	}
+
 	if r.LoopSpeed.Least > 0 && len(got.loop.ArrivedAt) > 0 {
 		loopRate := float64(len(got.loop.ArrivedAt)) / got.loop.LastPage.Seconds()
 		all = append(all, figure{"speed_vs_loop", got.pageRate / loopRate, r.LoopSpeed.Least, none})
@@ -148,7 +154,8 @@ func (r row) missed(got result) []string {
 	return missed
 }
 
-// missedWithoutMirror checks that the server, and nothing else, has kept every page from a client that used inspect.
+// missedWithoutMirror checks that a client that used inspect got no page, and that the server's
+// rejections were the cause.
 func missedWithoutMirror(pages int, rejected tally) []string {
 	if pages == 0 && rejected.total() > 0 {
 		return nil
@@ -156,7 +163,7 @@ func missedWithoutMirror(pages int, rejected tally) []string {
 	return []string{fmt.Sprintf("without mirror, %d pages arrived and %d requests were rejected, so the row tests nothing", pages, rejected.total())}
 }
 
-// explain says what happened in a crawl with inspection.
+// explain prints the outcome of a crawl with inspection.
 func (c *crawl) explain() {
 	got := c.result
 	early := c.row
@@ -164,6 +171,7 @@ func (c *crawl) explain() {
 		early.Bounds.Rejected = math.Inf(1)
 	}
 	missed := early.missed(got)
+
 	summary := fmt.Sprintf("%d of %d pages in %.1f s, %d rejected, %d bought", got.pages, c.allPages(), got.seconds, got.rejected.total(), got.bought())
 	if len(missed) == 0 {
 		harness.Note("ok %s: %s", c.Name, summary)
@@ -204,6 +212,7 @@ func report(crawls []*crawl) error {
 			others[c.variant][c.Name] = c
 		}
 	}
+
 	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "# ROW\tPAGES\tREJECTED\tBOUGHT\tSECONDS\tLOOP PAGES\tLOOP REJECTED\tLOOP SECONDS\tTUNNEL PAGES\tMISSED")
 	var failed []string
@@ -211,6 +220,7 @@ func report(crawls []*crawl) error {
 		if c.variant != measured {
 			continue
 		}
+
 		got := c.result
 		if c.Median {
 			got.rejected = medianRejections(c, others[second][c.Name], others[third][c.Name])
@@ -221,11 +231,13 @@ func report(crawls []*crawl) error {
 		if c.LoopSpeed.Goal > 0 {
 			harness.Note("%s_speed_vs_loop: at least %g, goal %g", c.Name, c.LoopSpeed.Least, c.LoopSpeed.Goal)
 		}
+
 		tunnelPages := "-"
 		if other := others[tunnels][c.Name]; other != nil {
 			harness.Print(c.Name+"_tunnel_pages", float64(other.result.pages))
 			tunnelPages = fmt.Sprint(other.result.pages)
 		}
+
 		missed := c.missed(got)
 		if other := others[unmirrored][c.Name]; other != nil {
 			harness.Print(c.Name+"_inspect_pages", float64(other.result.pages))
@@ -235,9 +247,11 @@ func report(crawls []*crawl) error {
 		if len(missed) > 0 {
 			failed = append(failed, c.Name)
 		}
+
 		fmt.Fprintf(table, "# %s\t%d/%d\t%d\t%d\t%.1f\t%s\t%s\t%s\n",
 			c.Name, got.pages, c.allPages(), got.rejected.total(), got.bought(), got.seconds, loopCells(got.loop), tunnelPages, strings.Join(missed, "; "))
 	}
+
 	if err := table.Flush(); err != nil || len(failed) == 0 {
 		return err
 	}

@@ -25,72 +25,84 @@ var builtInRows []byte
 // mostRows bounds a file of rows.
 const mostRows = 80
 
-// row is one way in which a server pushes back, and what a crawl of it must achieve. It has at most one of Nginx, HAProxy and Apache.
-// Without any, its hosts refuse connections. Their lines go into configs.tmpl, and can use the exported fields of site.
+// row is one way in which a server pushes back, and what a crawl of it must achieve. It has at most
+// one of Nginx, HAProxy and Apache. Without any, its hosts refuse connections. The servers' lines
+// are inserted into configs.tmpl, and can use the exported fields of site.
 type row struct {
 	Name  string
 	Nginx *nginxLines
 	// HAProxy has lines for the frontend, and Apache for the main server.
 	HAProxy, Apache string
-	// Varnish has lines for vcl_recv, and Express the options of express-rate-limit. Either runs between the web server and the application.
+	// Varnish has lines for vcl_recv, and Express the options of express-rate-limit. Either runs
+	// between the web server and the application.
 	Varnish, Express string
 	// Fail2ban has lines for a jail.
 	Fail2ban string
-	// Outage creates the file {{.Dir}}/outage for some time, after so many requests have reached the application. With Stop, the
-	// server does not run during that time.
+	// Outage creates the file {{.Dir}}/outage for the time For, once After requests have reached
+	// the application. With Stop, the server does not run during that time.
 	Outage struct {
 		After int64
 		For   time.Duration
 		Stop  bool
 	}
-	// Client is chromium or curl_cffi, and needs HAProxy. It crawls with mirror, after one page through a plain tunnel. With inspect, it must
-	// get no page.
+	// Client is chromium or curl_cffi, and needs HAProxy. It crawls with mirror, after one page
+	// through a plain tunnel. With inspect, it must get no page.
 	Client string
-	// Pages is how many the crawler asks for, and Hosts the number of host names that they are spread over.
+	// Pages is how many pages the crawler requests, and Hosts is the number of host names that they
+	// are spread over.
 	Pages, Hosts int
 	// Path is a template for the path of a page, given its number from 1.
 	Path string
-	// Search adds so many Pages below /search, which have their own connections. Seconds is the least time that the server's limit allows
-	// for them. Both they and the other pages must arrive at two thirds of the possible speed.
+	// Search adds Pages pages below /search, which have their own connections. Seconds is the
+	// shortest time in which the server's limit allows them all. Both they and the other pages must
+	// arrive at two thirds of the possible speed.
 	Search struct {
 		Pages   int
 		Seconds float64
 	}
-	// Window makes the crawl a timed one. In the time For that begins at From, it must get Share of the Possible pages.
+	// Window makes the crawl a timed one. In the time For that begins at From, it must get Share of
+	// the Possible pages.
 	Window struct {
 		From, For       time.Duration
 		Possible, Share float64
 	}
-	// Every makes the crawler a monitor, which has one connection and asks at most once in that time.
+	// Every makes the crawler a monitor, which has one connection and sends at most one request in
+	// each such interval.
 	Every time.Duration
-	// PageTime is how long the application takes.
+	// PageTime is how long the application takes to respond.
 	PageTime time.Duration `yaml:"pageTime"`
 	// Cookie is sent with each request.
 	Cookie string
 	// Listed is the number of imported proxies that the crawl uses instead of a pool.
 	Listed int
-	// Frameworks lets Scrapy and Crawlee crawl the row through its Listed proxies, of which the first Dead refuse connections.
-	// Their bounds apply to the sum of such rows, and replace Bounds.
+	// Frameworks lets Scrapy and Crawlee crawl the row through its Listed proxies, of which the first
+	// Dead refuse connections. Their bounds apply to the sum of such rows, and replace Bounds.
 	Frameworks bool
 	Dead       int
 	// Mocks gives the frameworks flaky mock proxies in place of Listed ones. Such a row has its own
 	// bounds, and stays out of the sum.
 	Mocks *mocks
-	// LeastSeconds is the time that the frameworks' concurrency and the server's limit allow for all
-	// pages, or 0 if that is not known.
+	// LeastSeconds is the shortest time in which the frameworks' concurrency and the server's limit
+	// allow all pages, or 0 if that is not known.
 	LeastSeconds float64 `yaml:"leastSeconds"`
 	// Rotate lets the pool replace banned exits.
 	Rotate bool
-	// Bans says that the server rejects only exits that are used up, so the pool may replace no other exit.
+	// Bans says that the server rejects only exits that it has banned, so the pool may replace no
+	// other exit.
 	Bans bool
-	// KeepUp lowers Bounds.Seconds to Margin.Times the retry loop's time plus Margin.Seconds, if the loop finishes.
+	// KeepUp lowers Bounds.Seconds to Margin.Times the retry loop's time plus Margin.Seconds, if
+	// the loop finishes.
 	KeepUp bool `yaml:"keepUp"`
 	Margin struct{ Times, Seconds float64 }
-	// LoopSpeed is the least share of the retry loop's pages a second that the crawl must get, and the share that it should get.
+	// LoopSpeed has shares of the retry loop's pages a second. The crawl must reach Least, and
+	// should reach Goal.
 	LoopSpeed struct{ Least, Goal float64 } `yaml:"loopSpeed"`
-	// Median crawls two more copies of the site, and applies Bounds.Rejected to the median of the three crawls.
+	// Median crawls two more copies of the site, and applies Bounds.Rejected to the median of the
+	// three crawls.
 	Median bool
-	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that can never be had, and Slowest is the seconds of one request.
+	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that are never
+	// obtainable. Bought counts the exits that the pool creates beyond its size, and Slowest is the
+	// seconds of one request.
 	Bounds struct{ Lost, Rejected, Bought, Seconds, Slowest float64 }
 }
 
@@ -107,7 +119,8 @@ func defaultRow() row {
 	return r
 }
 
-// loadRows returns the rows of a file, or the built-in ones. names selects some of them, and is separated by commas.
+// loadRows returns the rows of a file, or the built-in ones. names is a comma-separated list that
+// selects some of them.
 func loadRows(file, names string) (rows []row, err error) {
 	text := builtInRows
 	if file != "" {
@@ -118,6 +131,7 @@ func loadRows(file, names string) (rows []row, err error) {
 	if rows, err = parseRows(text); err != nil || names == "" {
 		return rows, err
 	}
+
 	known := []string{allFrameworks}
 	for _, r := range rows {
 		known = append(known, r.Name)
@@ -128,6 +142,7 @@ func loadRows(file, names string) (rows []row, err error) {
 			return nil, fmt.Errorf("there is no row %q; the rows are %s", name, strings.Join(append(known, proxyRowNames()...), ", "))
 		}
 	}
+
 	isWanted := func(r row) bool {
 		return slices.Contains(wanted, r.Name) || r.Frameworks && slices.Contains(wanted, allFrameworks)
 	}
@@ -151,6 +166,7 @@ func parseRows(text []byte) (rows []row, err error) {
 		}
 		rows = append(rows, r)
 	}
+
 	if len(rows) == 0 || len(rows) > mostRows {
 		return nil, fmt.Errorf("there must be 1 to %d rows", mostRows)
 	}
@@ -214,7 +230,8 @@ func (r row) validate(earlier []row) error {
 
 func (r row) isTimed() bool { return r.Window.For > 0 }
 
-// setsOwnCrawler reports whether the row has a field that only the benchmark's own crawl reads. A framework's crawl would ignore it unnoticed.
+// setsOwnCrawler reports whether the row has a field that only the benchmark's own crawler reads. A
+// framework's crawl would silently ignore such a field.
 func (r row) setsOwnCrawler() bool {
 	shapesRequests := r.Client != "" || r.Cookie != "" || r.Hosts > 1 || r.Search.Pages > 0
 	followsClock := r.isTimed() || r.Outage.For > 0 || r.Every > 0
@@ -241,6 +258,7 @@ func (r row) paths() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	paths := make([]string, r.Pages)
 	for i := range paths {
 		var path strings.Builder

@@ -31,7 +31,8 @@ nginx:
   http: limit_conn_zone $binary_remote_addr zone=addr:1m;
   location: limit_conn addr 1; limit_conn_status 429;
 ---
-# Each of the four exits gets six searches at once, and nine more in 90 seconds. The products take 90 seconds too.
+# Each of the four exits may send six searches at once, and nine more in 90 seconds. The product
+# pages take 90 seconds too.
 name: nginx_location_429
 median: true
 path: /product/{{.}}
@@ -42,7 +43,8 @@ nginx:
   http: limit_req_zone $binary_remote_addr zone=search:1m rate=6r/m;
   server: location /search { limit_req zone=search burst=5 nodelay; limit_req_status 429; proxy_pass http://application; }
 ---
-# A 503 may be an error, so it takes control requests to learn so low a rate. The slow limits of test/pushback have the same bound.
+# A 503 may be an error and not a limit, so the gateway needs control requests to learn such a low
+# rate. The slow limits in test/pushback have the same bound.
 name: nginx_location_503
 bounds: {rejected: 150}
 median: true
@@ -190,7 +192,7 @@ pages: 100
 hosts: 100
 bounds: {lost: 100, rejected: .inf, slowest: 5}
 ---
-# All hosts share one zone. nginx adds the platform's field to pages, but not to rejections.
+# All hosts share one limit_req zone. nginx adds the platform's header to pages, but not to rejections.
 name: platform_429
 hosts: 150
 pages: 900
@@ -260,7 +262,8 @@ haproxy: |
 keepUp: true
 bounds: {seconds: 300, rejected: .inf, bought: 2}
 ---
-# HAProxy counts the requests for these three bans. The limit_req of the other bans lets one request a minute through, as a slow limit would.
+# In the next three rows, HAProxy counts the requests until a ban. The other ban rows use limit_req,
+# which still lets one request a minute through, as a slow limit would.
 name: ban_429
 pages: 300
 haproxy: |
@@ -292,7 +295,8 @@ bans: true
 keepUp: true
 bounds: {seconds: 300, rejected: .inf, bought: 7}
 ---
-# The pages fit into two windows of four exits, with room for control requests. The second window is paced.
+# With four exits, the pages fit into two windows of the limit, with some requests to spare for
+# control requests. The gateway paces the second window.
 name: express
 pages: 440
 nginx:
@@ -302,7 +306,8 @@ keepUp: true
 margin: {times: 1.5, seconds: 10}
 bounds: {seconds: 300, rejected: .inf}
 ---
-# The filter and the three numbers are those of fail2ban's shipped jail nginx-limit-req. The goal is that no exit is banned.
+# The filter and the three numbers are those of fail2ban's shipped jail nginx-limit-req. The goal is
+# that no exit is banned.
 name: fail2ban_jail
 nginx:
   http: limit_req_zone $binary_remote_addr zone=one:1m rate=2r/s;
@@ -317,7 +322,8 @@ fail2ban: |
 keepUp: true
 bounds: {seconds: 300, rejected: .inf, bought: 4}
 ---
-# The eight connections can fetch ten pages a second. The overload rejects three requests in five, and the window begins a minute after it.
+# The eight connections can fetch ten pages a second. During the overload, the server rejects three
+# requests in five. The window begins a minute after the overload ends.
 name: after_overload
 pages: 5000
 pageTime: 800ms
@@ -351,7 +357,8 @@ nginx:
 window: {from: 90s, for: 120s, possible: 1440, share: 0.7}
 bounds: {seconds: 300, rejected: .inf}
 ---
-# The outage lasts from the third page until the window. The monitor may lose one page, of the one that has waited and the five after it.
+# The outage lasts from the third page until the window begins. The window holds the page that has
+# waited and the five after it, and the monitor may lose one of them.
 name: slow_monitor
 every: 30s
 outage: {after: 2, for: 120s}
@@ -380,8 +387,8 @@ haproxy: |
   http-request deny if { sc_http_req_cnt(0) gt 30 }
 bounds: {bought: 10}
 ---
-# Scrapy and Crawlee crawl the remaining rows. Their 16 connections can fetch 16 pages a second, for which Crawlee needs half a core.
-# 300 pages therefore take at least 19 seconds.
+# Scrapy and Crawlee crawl the remaining rows. Their 16 connections can fetch 16 pages a second, so
+# 300 pages take at least 19 seconds. Crawlee needs half a core at that speed.
 name: healthy
 frameworks: true
 leastSeconds: 19
@@ -399,7 +406,8 @@ pageTime: 1s
 dead: 3
 nginx: {}
 ---
-# Each address gets four pages at once and then one every 1.5 seconds, so its 30th begins after 39 seconds.
+# Each address gets four pages at once and then one every 1.5 seconds, so its 30th page begins after
+# 39 seconds.
 name: rate_limit
 frameworks: true
 leastSeconds: 40
@@ -410,7 +418,8 @@ nginx:
   http: limit_req_zone $binary_remote_addr zone=one:1m rate=40r/m;
   location: limit_req zone=one burst=3 nodelay; limit_req_status 429;
 ---
-# The pages fit into two windows. The second begins after 30 seconds, and its 120 pages take eight more.
+# The pages fit into two windows of the limit. The second begins after 30 seconds, and its 120 pages
+# take eight more seconds.
 name: stated_quota
 frameworks: true
 leastSeconds: 38
@@ -421,7 +430,7 @@ nginx:
   location: proxy_set_header X-Forwarded-For $remote_addr;
 express: "windowMs: 30000, limit: 18"
 ---
-# The exit with the number n is banned for good after 8n requests, so about half of them last.
+# Exit number n is banned permanently after 8n requests, so about half of the exits last until the end.
 name: bans
 frameworks: true
 leastSeconds: 19
@@ -454,7 +463,8 @@ nginx:
   http: split_clients $request_id $unlucky { 10% 1; * 0; }
   location: if ($unlucky) { return 503; }
 ---
-# A timeout of 5 seconds serves the frameworks no better in these two rows, nor one of 20 in the second.
+# The frameworks do no better with a timeout of 5 seconds in the next two rows, or with one of 20
+# seconds in the second of them.
 name: shared_proxies
 frameworks: true
 mocks: {profile: shared, timeout: 10s, mostTime: 1.25}
@@ -469,8 +479,9 @@ pages: 300
 pageTime: 1s
 nginx: {}
 ---
-# Each page takes another proxy. A framework alone therefore opens a tunnel and TLS for every page,
-# which the gateway does ahead of the request. The goal is 0.45 of the time alone.
+# Each page uses a different proxy. A framework alone therefore opens a tunnel and a TLS connection
+# for every page, while the gateway opens them before the request arrives. The goal is 0.45 times
+# the time alone.
 name: long_list
 frameworks: true
 mocks: {profile: long, timeout: 10s, mostTime: 0.65, mostTunnels: 1.1}

@@ -29,12 +29,14 @@ func selectRows(o options) (s selection, err error) {
 		}
 		return s.withRows(o.file, "")
 	}
+
 	names := strings.Split(o.rows, ",")
 	for _, r := range proxyRows() {
 		if slices.Contains(names, r.name) || slices.Contains(names, allProxies) {
 			s.proxies = append(s.proxies, r)
 		}
 	}
+
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(proxyRowNames(), name) })
 	if len(names) == 0 {
 		return s, nil

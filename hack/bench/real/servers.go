@@ -25,7 +25,8 @@ var proxyConfigs string
 // server is a program, and how to run it in the foreground.
 type server struct {
 	needs.Need
-	// files are the templates in configs.tmpl that it reads. args is a template too.
+	// files names the templates in configs.tmpl or proxies.tmpl for the files that the program
+	// reads. args is a template too.
 	files []string
 	args  string
 	// output is the log that gets its standard output and error.
@@ -77,6 +78,7 @@ func needed(rows []row) []needs.Need {
 			all = append(all, n)
 		}
 	}
+
 	for _, r := range rows {
 		for _, s := range slices.Concat(r.servers(), r.backends()) {
 			add(s.Need)
@@ -109,7 +111,7 @@ func (v server) launch(ctx context.Context, s *site) (*harness.Program, error) {
 	return v.launchIn(ctx, s.Dir, s.Logs, s)
 }
 
-// launchIn is launch for any data of the templates.
+// launchIn is like launch, but executes the templates with any data.
 func (v server) launchIn(ctx context.Context, dir, logs string, data any) (*harness.Program, error) {
 	for _, name := range v.files {
 		text, err := expand(`{{template "`+name+`" .}}`, data)
@@ -120,6 +122,7 @@ func (v server) launchIn(ctx context.Context, dir, logs string, data any) (*harn
 			return nil, err
 		}
 	}
+
 	args, err := expand(v.args, data)
 	if err != nil {
 		return nil, err
@@ -128,6 +131,7 @@ func (v server) launchIn(ctx context.Context, dir, logs string, data any) (*harn
 	if err != nil {
 		return nil, err
 	}
+
 	sandbox := harness.Sandbox{Dir: dir, Output: output}
 	program, err := sandbox.Launch(ctx, v.Program, []string{"PATH=" + os.Getenv("PATH")}, strings.Fields(args)...)
 	return program, errors.Join(err, output.Close())
@@ -154,6 +158,7 @@ func expand(text string, data any) (string, error) {
 	if t, err = t.New("row").Parse(text); err != nil {
 		return "", err
 	}
+
 	var out strings.Builder
 	err = t.Execute(&out, data)
 	return out.String(), err

@@ -23,9 +23,10 @@ import (
 )
 
 const (
-	// exitNetwork begins the address of every exit.
+	// exitNetwork is the prefix of every exit's address.
 	exitNetwork = "127.85."
-	// pageMark is the value of the header X-Page, by which an access log tells the application's pages from a server's own responses.
+	// pageMark is the value of the header X-Page, which distinguishes the application's pages from
+	// a server's own responses in an access log.
 	pageMark = "page"
 	// startTime is how long a server may take to start.
 	startTime = 30 * time.Second
@@ -38,12 +39,13 @@ type site struct {
 	Object, Host string
 	// Address is where the site listens, and Application the address and port of the application.
 	Address, Application string
-	// Backend is where the web server sends requests. It equals Application unless the row has Varnish or Express.
+	// Backend is where the web server sends requests. It equals Application unless the row has
+	// Varnish or Express.
 	Backend string
 	// Dir has the servers' files, and Logs their logs.
 	Dir, Logs string
 	exits     netip.Prefix
-	// authority has signed the site's certificate, and is in PEM form.
+	// authority is the CA that signed the site's certificate, in PEM form.
 	authority []byte
 	// backend is nil unless the row has Varnish or Express.
 	web, backend *harness.Program
@@ -52,7 +54,7 @@ type site struct {
 	outageDue chan struct{}
 }
 
-// newSite prepares the files of the site with the number n, from 1.
+// newSite prepares the files of site number n, counted from 1.
 func newSite(r row, object string, n int, p plan) (*site, error) {
 	s := &site{
 		row: r, Object: object, Host: object + ".test", Address: fmt.Sprint("127.86.0.", n),
@@ -64,6 +66,7 @@ func newSite(r row, object string, n int, p plan) (*site, error) {
 	if len(r.backends()) > 0 {
 		s.Backend = net.JoinHostPort(s.Address, "8081")
 	}
+
 	// Apache's workers write there as another user.
 	if err := errors.Join(os.MkdirAll(s.Logs, 0o755), os.MkdirAll(s.Dir, 0o755), os.Chmod(s.Dir, 0o777|os.ModeSticky)); err != nil {
 		return nil, err
@@ -81,6 +84,7 @@ func (s *site) issueCertificate() error {
 		return err
 	}
 	s.authority = authority
+
 	key, err := x509.MarshalPKCS8PrivateKey(leaf.PrivateKey)
 	if err != nil {
 		return err
@@ -103,16 +107,19 @@ func (s *site) start(ctx context.Context) (err error) {
 	if len(s.servers()) == 0 {
 		return nil
 	}
+
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%s: %w\n%s", s.Name, err, s.readLog(s.servers()[0].output)+s.readLog(backendLog)+s.readLog(fail2banLog))
 		}
 	}()
+
 	listener, err := net.Listen("tcp", s.Application)
 	if err != nil {
 		return err
 	}
 	go func() { _ = http.Serve(listener, s) }() // It ends with the process.
+
 	if err := s.startBackend(ctx); err != nil {
 		return err
 	}
@@ -150,7 +157,7 @@ func (s *site) alive(ctx context.Context) error {
 
 var errNoFrontPage = errors.New("the front page is missing")
 
-// visit fetches the front page without an exit.
+// visit fetches the front page directly, without a proxy.
 func (s *site) visit() error {
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: harness.Trust(s.authority)}, DisableKeepAlives: true, ForceAttemptHTTP2: s.Client != ""}
 	client := http.Client{Transport: transport, Timeout: startTime}
@@ -158,6 +165,7 @@ func (s *site) visit() error {
 	if err != nil {
 		return err
 	}
+
 	body, err := io.ReadAll(resp.Body)
 	if string(body) != page("/") {
 		err = errors.Join(err, fmt.Errorf("%w, and the status is %s", errNoFrontPage, resp.Status))
@@ -171,6 +179,7 @@ func (s *site) startFail2ban(ctx context.Context) error {
 			return err
 		}
 	}
+
 	program, err := fail2ban().launch(ctx, s)
 	if err != nil {
 		return err
@@ -185,10 +194,11 @@ func (s *site) startFail2ban(ctx context.Context) error {
 
 // ServeHTTP is the application. Every path but startPath is a page.
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// The first request is the visit at the start.
+	// The first request is the one from start, which does not count.
 	if s.requests.Add(1) == s.Outage.After+1 {
 		close(s.outageDue)
 	}
+
 	harness.Wait(r.Context(), s.PageTime)
 	w.Header().Set("Content-Type", "text/html")
 	w.Header().Set("X-Page", pageMark)
@@ -199,15 +209,17 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, page(r.RequestURI))
 }
 
-// page names its path, so that the crawler notices if it gets another one.
+// page returns the body for a path. It contains the path, so that the crawler notices if it gets a
+// different page.
 func page(path string) string { return "<!DOCTYPE html>\n" + title(path) + "\n" + pageText() }
 
 func title(path string) string { return fmt.Sprintf("<title>Page %x</title>", path) }
 
 func pageText() string { return strings.Repeat("<p>This is the text of the page.</p>\n", 50) }
 
-// runOutage blocks until the row's outage is over or ctx ends. The server runs until life ends.
-func (s *site) runOutage(ctx, life context.Context) (err error) {
+// runOutage blocks until the row's outage is over or ctx ends. A server that it restarts runs until
+// serverCtx ends.
+func (s *site) runOutage(ctx, serverCtx context.Context) (err error) {
 	if s.Outage.For == 0 {
 		return nil
 	}
@@ -216,17 +228,21 @@ func (s *site) runOutage(ctx, life context.Context) (err error) {
 	case <-ctx.Done():
 		return nil
 	}
+
 	file := filepath.Join(s.Dir, "outage")
 	if err := os.WriteFile(file, nil, 0o644); err != nil {
 		return err
 	}
 	if s.Outage.Stop {
-		_ = s.web.Stop() // HAProxy reports the signal as its exit status. A server that goes on running fails the next start.
+		// The error is ignored, because HAProxy reports the signal as its exit status. If the
+		// server keeps running, the next start fails.
+		_ = s.web.Stop()
 	}
+
 	harness.Wait(ctx, s.Outage.For)
 	if err := os.Remove(file); err != nil || !s.Outage.Stop {
 		return err
 	}
-	s.web, err = s.servers()[0].launch(life, s)
+	s.web, err = s.servers()[0].launch(serverCtx, s)
 	return err
 }

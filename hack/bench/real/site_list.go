@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
 )
 
-// mostSites is how many sites the addresses of one run are enough for.
+// mostSites is the number of sites for which one run has addresses.
 const mostSites = 254
 
 // siteList gives each site of a run its own addresses and host names.
@@ -27,11 +27,13 @@ func (l *siteList) add(r row, suffix string) (*site, error) {
 	if l.count == mostSites {
 		return nil, fmt.Errorf("the rows need more than %d sites; select fewer with -row", mostSites)
 	}
+
 	l.count++
 	s, err := newSite(r, strings.ReplaceAll(r.Name, "_", "-")+suffix, l.count, l.plan)
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range s.Hosts {
 		l.hosts = fmt.Appendln(l.hosts, s.Address, s.host(i))
 	}
@@ -43,7 +45,7 @@ func (l *siteList) makeResolvable() error {
 	return replaceFile("/etc/hosts", filepath.Join(l.Dir, "hosts"), append([]byte("127.0.0.1 localhost\n"), l.hosts...))
 }
 
-// replaceFile writes text to file, and shows that file in place of target inside the namespaces.
+// replaceFile writes text to file, and mounts that file over target inside the namespaces.
 func replaceFile(target, file string, text []byte) error {
 	if err := os.WriteFile(file, text, 0o644); err != nil {
 		return err
