@@ -1,6 +1,7 @@
-// Command bench runs the benchmarks and prints `bench <name> <value>` for each figure. It exits with 1 when a benchmark fails or
-// misses its bound. It runs the programs leases, probes, usage, firstpage and check beside this file, and then the tests that call timing.AtMost.
-// Given packages as arguments, it runs their Go benchmarks instead and prints the median of five runs.
+// Command bench runs the benchmarks and prints `bench <name> <value>` for each figure. It exits
+// with 1 when a benchmark fails or misses its bound. It runs the programs leases, probes, usage,
+// firstpage and check beside this file, and then the tests that call timing.AtMost. Given packages
+// as arguments, it runs their Go benchmarks instead and prints the median of five runs.
 package main
 
 import (
@@ -20,7 +21,7 @@ import (
 
 const runs = "5"
 
-// line is a benchmark's own: name, iterations, then pairs of value and unit.
+// line matches a result of go test -bench: the name, the iterations, and then pairs of value and unit.
 var line = regexp.MustCompile(`^Benchmark(\S+?)(?:-\d+)?\s+\d+\s+(.+)$`)
 
 func main() { harness.Main(run) }
@@ -29,6 +30,7 @@ func run(context.Context) error {
 	if packages := os.Args[1:]; len(packages) > 0 {
 		return measure(packages...)
 	}
+
 	// A missed bound does not hide the figures that come after it.
 	var errs []error
 	for _, whole := range []string{"leases", "probes", "usage", "firstpage", "check"} {
@@ -41,7 +43,8 @@ func run(context.Context) error {
 	return errors.Join(append(errs, promises())...)
 }
 
-// measure runs the benchmarks that args of go test name.
+// measure runs the Go benchmarks that args select, and prints their medians. args are passed to go
+// test.
 func measure(args ...string) error {
 	args = append([]string{"test", "-run", "^$", "-bench", ".", "-benchmem", "-benchtime", "200ms", "-count", runs}, args...)
 	cmd := exec.Command("go", args...)
@@ -50,6 +53,7 @@ func measure(args ...string) error {
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%w\n%s", err, &out)
 	}
+
 	values := harness.Figures{}
 	var order []harness.Figure
 	for s := bufio.NewScanner(&out); s.Scan(); {
@@ -57,6 +61,7 @@ func measure(args ...string) error {
 		if m == nil {
 			continue
 		}
+
 		fields := strings.Fields(m[2])
 		for i := 0; i+1 < len(fields); i += 2 {
 			v, err := strconv.ParseFloat(fields[i], 64)
@@ -70,6 +75,7 @@ func measure(args ...string) error {
 			values.Add(name, v)
 		}
 	}
+
 	if len(order) == 0 {
 		return errors.New("no benchmark printed anything")
 	}

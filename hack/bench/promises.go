@@ -23,6 +23,7 @@ func timedTests(root string) (map[string][]string, error) {
 		if err != nil {
 			return err
 		}
+
 		for function := range strings.SplitSeq(string(source), "\nfunc ") {
 			if !strings.Contains(function, "\ttiming.AtMost(") {
 				continue
@@ -38,12 +39,13 @@ func timedTests(root string) (map[string][]string, error) {
 	return tests, err
 }
 
-// promises runs the tests that hold a promise about real time, one at a time, with their bounds switched on.
+// promises runs the tests that assert a bound on real time, one at a time, with those bounds enabled.
 func promises() error {
 	tests, err := timedTests(".")
 	if err != nil {
 		return err
 	}
+
 	var missed []string
 	for dir, names := range tests {
 		cmd := exec.Command("go", "test", "-count=1", "-parallel=1", "-run", "^("+strings.Join(names, "|")+")$")
@@ -53,6 +55,7 @@ func promises() error {
 			missed = append(missed, dir)
 		}
 	}
+
 	if len(missed) > 0 {
 		return fmt.Errorf("timed tests failed in %s", strings.Join(missed, ", "))
 	}
