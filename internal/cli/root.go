@@ -64,6 +64,7 @@ func execute(ctx context.Context, f *factory.Factory) int {
 		return f.ReadFlags(cmd)
 	}
 
+	rejectUnknownTopics(root)
 	root.SetArgs(f.Program.Args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
@@ -78,6 +79,18 @@ func execute(ctx context.Context, f *factory.Factory) int {
 		fmt.Fprintln(f.Notes, "epx:", cmdline.HideLogins(message, f.Program.Args))
 	}
 	return code
+}
+
+// rejectUnknownTopics makes epx help fail for an unknown command. Cobra would print the argument
+// itself, including a login in it.
+func rejectUnknownTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	if help, _, err := root.Find([]string{"help"}); err == nil {
+		help.Args = func(_ *cobra.Command, topic []string) error {
+			_, _, err := root.Find(topic)
+			return err
+		}
+	}
 }
 
 // rejectEmptyFlags keeps an unset shell variable from silently widening what a command applies to.

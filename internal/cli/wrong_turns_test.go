@@ -46,6 +46,7 @@ func TestArguments_EveryCommandExplainsAWrongNumber(t *testing.T) {
 		{"apply objects.yaml", exit.Invalid, `takes only flags; the form is epx apply -f FILE\n`},
 		{"requests shop.example", exit.Invalid, `takes only flags; a site belongs after --site\n`},
 		{"get cooldowns shop.example", exit.Invalid, `a site belongs after --target\n`},
+		{"help create budget", 0, `epx create budget NAME`},
 		{"version 2", exit.Invalid, `^epx: epx version takes only flags\n`},
 	})
 }
@@ -103,7 +104,7 @@ func TestArguments_AProxyInPlaceOfAListIsSentToTheRightPlace(t *testing.T) {
 func TestArguments_NoErrorRepeatsALoginThatWasTyped(t *testing.T) {
 	isolate(t)
 	for _, proxy := range []string{typedProxy, "127.0.0.1:1:joe:zzz", `socks4://joe:"zzz=@proxy.test`} {
-		for _, line := range []string{"", "check list.txt --timeout ", "check list.txt --timeout=", "apply -f "} {
+		for _, line := range []string{"", "help ", "check list.txt --timeout ", "check list.txt --timeout=", "apply -f "} {
 			runSteps(t, nil, []step{{line + proxy, exit.Invalid, `^[^z]*\(hidden\)[^z]*$`}})
 		}
 	}
