@@ -93,8 +93,8 @@ type SiteSpec struct {
 	// +optional
 	Cooldown *Duration `json:"cooldown,omitempty"`
 	// maxTries limits how often an inspected request reaches the site. A try does not count if its proxy has failed, or if its exit was also
-	// rejected for a URL that works. Without it, a request gets four tries, and more while the site rejects many URLs that work. The value 1
-	// turns retries and control requests off.
+	// rejected for a URL that works. Without it, four tries count, and more while the site has rejected several recent tries. With a list of one
+	// or two proxies, a URL that always gets 503 can then reach the site 14 times. The value 1 turns retries and control requests off.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=20
 	// +optional

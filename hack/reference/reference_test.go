@@ -47,6 +47,7 @@ func TestEveryMemberSaysSomething(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	delete(all, rulesPage) // It has no members, and a test of its own.
 	rows := 0
 	for name, text := range all {
 		for _, line := range strings.Split(text, "\n") {

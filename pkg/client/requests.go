@@ -9,7 +9,7 @@ import (
 )
 
 // maxRequestsBytes bounds a response of /v1/requests. It cannot be fetched in smaller pages, and
-// each request may have 16 tries.
+// each request may have 16 tries and 32 requests of the gateway's own.
 const maxRequestsBytes = 16 << 20
 
 // RequestsQuery selects recent requests. Empty fields select all.
@@ -67,6 +67,28 @@ type RecentRequest struct {
 	// earlier tries. A request that got no proxy has no tries.
 	Tries        []RecentTry `json:"tries"`
 	OmittedTries int         `json:"omittedTries,omitempty"`
+	// StopRule names the rule that gave the request up. Like all names of the gateway's rules and
+	// reasons, it is for people to look up, and can change in any release.
+	StopRule string `json:"stopRule,omitempty"`
+	// OwnRequests holds up to 32 requests that the gateway has so far sent on its own because of this
+	// request, and OmittedOwnRequests counts the others.
+	OwnRequests        []OwnRequest `json:"ownRequests,omitempty"`
+	OmittedOwnRequests int          `json:"omittedOwnRequests,omitempty"`
+}
+
+// OwnRequest is a request that the gateway has sent on its own, such as a control request.
+type OwnRequest struct {
+	// Reason names why it was sent, and can change in any release.
+	Reason string `json:"reason"`
+	// TryNumber says which try caused it. The first try has the number 1, even if it is omitted.
+	// TryNumber is 0 for a request that came before any try, such as one for robots.txt.
+	TryNumber int `json:"tryNumber,omitempty"`
+	// Proxy is namespace/name.
+	Proxy string `json:"proxy"`
+	// Result is as in RequestEnding.
+	Result string `json:"result"`
+	// Status is the site's HTTP status. If the site did not respond, it is the gateway's, or 0.
+	Status int `json:"status,omitempty"`
 }
 
 // RequestEnding says how a request or one of its tries has ended.
@@ -103,6 +125,12 @@ type RecentTry struct {
 	// old_cookies suspects cookies from an earlier exit, and unknown is undecided. It is empty if
 	// the request did not wait for a diagnosis.
 	Verdict string `json:"verdict,omitempty"`
+	// VerdictRule names the rule that gave the verdict, or that ended the wait for one. The name can
+	// change in any release.
+	VerdictRule string `json:"verdictRule,omitempty"`
+	// NextRules names the rule that decided what followed the try. If the request then found no exit,
+	// further names follow after spaces. The names can change in any release.
+	NextRules string `json:"nextRules,omitempty"`
 	// Kind is second for a try that was started beside a silent or slow try, and resumed for a try that
 	// asked for the rest of a body. It is empty for an ordinary try. Later releases may add values.
 	Kind string `json:"kind,omitempty"`

@@ -14,6 +14,12 @@ const (
 	MaxRecentPath  = 256
 )
 
+// MaxNextRules bounds the names in RecentTry.NextRules.
+const MaxNextRules = 4
+
+// MaxOwnRequests bounds the length of RecentRequest.Own.
+const MaxOwnRequests = 32
+
 // MaxUnusable bounds the names in RecentResponse.Unusable, for all hosts together.
 const MaxUnusable = 10_000
 
@@ -87,6 +93,25 @@ type RecentRequest struct {
 	Tries []RecentTry `json:"tries,omitempty"`
 	// Omitted counts the earlier tries that are left out of Tries.
 	Omitted int `json:"omitted,omitzero"`
+	// StopRule names the rule that has given the request up.
+	StopRule string `json:"stopRule,omitzero"`
+	// Own holds the requests of the gateway's own that this request has caused so far.
+	Own []OwnRequest `json:"own,omitempty"`
+	// OmittedOwn counts the requests that are left out of Own.
+	OmittedOwn int `json:"omittedOwn,omitzero"`
+}
+
+// OwnRequest is a request that the gateway has sent on its own, such as a control request.
+type OwnRequest struct {
+	Reason string `json:"reason"`
+	// Try is the number of the client's try that has caused it, which includes the omitted tries. It
+	// is 0 before the first try.
+	Try int `json:"try,omitzero"`
+	// Proxy is the proxy's namespace/name.
+	Proxy  string        `json:"proxy"`
+	Result RequestResult `json:"result"`
+	// Status is as in Ending.
+	Status int `json:"status,omitzero"`
 }
 
 // Ending says how a request or one of its tries has ended.
@@ -108,6 +133,9 @@ const (
 	CodeHostNotAllowed   = "host_not_allowed"
 )
 
+// CodeSiteUnreachable is the error code of a try whose proxy cannot reach the site.
+const CodeSiteUnreachable = "destination_unavailable"
+
 // IsRefusal reports whether code is the error code of a request that a Site or a token does not
 // allow.
 func IsRefusal(code string) bool {
@@ -128,6 +156,11 @@ type RecentTry struct {
 	// "paused" if the exit was the cause, "forbidden" if the URL was, "occasional" if it was the
 	// URL or chance, or "unknown". It is empty if the request did not wait for the verdict.
 	Verdict string `json:"verdict,omitzero"`
+	// VerdictRule names the rule that has given the verdict, or has ended the wait for one.
+	VerdictRule string `json:"verdictRule,omitzero"`
+	// NextRules names the rules that have decided what follows the try, in their order, and separated
+	// by spaces.
+	NextRules string `json:"nextRules,omitzero"`
 	// Kind says why the try was started, if it is a parallel or a resumed try. It is empty for an
 	// ordinary try.
 	Kind TryKind `json:"kind,omitzero"`

@@ -32,6 +32,18 @@ type requestView struct {
 	endingView
 	Tries        []tryView `json:"tries"`
 	OmittedTries int       `json:"omittedTries,omitzero"`
+	StopRule     string    `json:"stopRule,omitzero"`
+
+	OwnRequests        []ownRequestView `json:"ownRequests,omitempty"`
+	OmittedOwnRequests int              `json:"omittedOwnRequests,omitzero"`
+}
+
+type ownRequestView struct {
+	Reason    string `json:"reason"`
+	TryNumber int    `json:"tryNumber,omitzero"`
+	Proxy     string `json:"proxy"`
+	Result    string `json:"result"`
+	Status    int    `json:"status,omitzero"`
 }
 
 type endingView struct {
@@ -48,8 +60,10 @@ type tryView struct {
 	Exit    string      `json:"exit,omitzero"`
 	Tier    policy.Tier `json:"tier"`
 	endingView
-	Verdict string `json:"verdict,omitzero"`
-	Kind    string `json:"kind,omitzero"`
+	Verdict     string `json:"verdict,omitzero"`
+	VerdictRule string `json:"verdictRule,omitzero"`
+	NextRules   string `json:"nextRules,omitzero"`
+	Kind        string `json:"kind,omitzero"`
 }
 
 func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView {
@@ -64,21 +78,36 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 		Method: clipped(r.Method, maxWordBytes), Host: clipped(r.Host, maxNameBytes),
 		Path:       clipped(path, gatewayapi.MaxRecentPath),
 		endingView: viewOfEnding(r.Ending), OmittedTries: max(r.Omitted, 0) + len(r.Tries) - len(tries),
+		StopRule: clipped(r.StopRule, maxWordBytes),
 	}
 	v.WaitMillis = min(max(int64(r.Waited), 0), v.DurationMillis)
 	if r.Moved != "" {
 		v.Moved = string(usage.KnownMoveCause(r.Moved))
 	}
 
-	for _, t := range tries {
-		v.Tries = append(v.Tries, tryView{
-			Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes),
-			Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
-			endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
-			Kind: clipped(string(t.Kind), maxWordBytes),
+	for i := range tries {
+		v.Tries = append(v.Tries, viewOfTry(&tries[i]))
+	}
+
+	own := lastOf(r.Own, gatewayapi.MaxOwnRequests)
+	v.OmittedOwnRequests = max(r.OmittedOwn, 0) + len(r.Own) - len(own)
+	for _, o := range own {
+		v.OwnRequests = append(v.OwnRequests, ownRequestView{
+			Reason: clipped(o.Reason, maxWordBytes), TryNumber: max(o.Try, 0), Proxy: clipped(o.Proxy, maxNameBytes),
+			Result: clipped(string(o.Result), maxWordBytes), Status: o.Status,
 		})
 	}
 	return v
+}
+
+func viewOfTry(t *gatewayapi.RecentTry) tryView {
+	return tryView{
+		Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes),
+		Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
+		endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
+		VerdictRule: clipped(t.VerdictRule, maxWordBytes), Kind: clipped(string(t.Kind), maxWordBytes),
+		NextRules: clipped(t.NextRules, gatewayapi.MaxNextRules*maxWordBytes),
+	}
 }
 
 func viewOfEnding(e gatewayapi.Ending) endingView {

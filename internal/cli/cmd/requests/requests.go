@@ -50,7 +50,8 @@ inspected site had a server error that is no known rate limit.
 
 Tries are listed as they ended. A second try ran beside a silent or slow one, and
 a resumed try asked for the rest of a body. For --result and in JSON, a forbidden
-URL is banned, and a try that was canceled for a quicker one is failed.
+URL is banned, and a try that was canceled for a quicker one is failed. JSON also
+names the rule behind each retry and stop, and lists the gateway's own requests.
 
 Notes on standard error say what the gateway has concluded about the sites, and
 count its control requests and the requests that still wait.

@@ -239,6 +239,7 @@ func TestOldCookiesAreBlamedAtOnceUnlessTheExitIsTheCause(t *testing.T) {
 		wantEqual(s, "the judgement", got.Diagnosis, blocks.Diagnosis{
 			Ruling: rules.Ruling{Verdict: blocks.Forbidden, BlamesRequest: true, Final: true},
 			Rule:   "AfterControl/exit-works-and-url-is-refused", BlamesCookies: true,
+			LastTryRule: "LastTry/old-cookies-are-refused",
 		})
 	})
 

@@ -52,6 +52,7 @@ func (o *observation) decide(r *RejectedTry, ruling rules.Ruling, name string) {
 	r.Diagnosis = Diagnosis{
 		Ruling:        ruling,
 		Rule:          name,
+		LastTryRule:   ending.Rule,
 		Strikes:       strikes,
 		ExtraTries:    allowance.Count(tries, r.Sign),
 		BlamesCookies: ending.Then.BlamesCookies,

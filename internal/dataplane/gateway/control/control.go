@@ -15,12 +15,14 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
@@ -68,10 +70,11 @@ func (s *Sender) Stop(cut func()) {
 }
 
 // Start carries out checks, each a series of control requests, in the background. from is the
-// client's request that caused the checks. It is not used after Start returns.
-func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
+// client's request that caused the checks. It is not used after Start returns. The result lists
+// the control requests as they end, and is nil if there are no checks.
+func (s *Sender) Start(checks []*exits.Check, from *message.Request) *requestlog.Series {
 	if len(checks) == 0 {
-		return
+		return nil
 	}
 
 	template := &message.Request{
@@ -82,17 +85,25 @@ func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
 	}
 	template.Fields = slices.DeleteFunc(template.Fields, ownership.IsPersonal)
 
+	log := &requestlog.Series{}
+	s.start(checks, template, log)
+	return log
+}
+
+func (s *Sender) start(checks []*exits.Check, template *message.Request, log *requestlog.Series) {
 	for _, check := range checks {
 		s.running.Go(func() {
 			for c := check.Next(s.life); c != nil; c = check.Next(s.life) {
-				s.Start(check.Report(s.send(c, template)), template)
+				s.start(check.Report(s.send(c, template, log)), template, log)
 			}
 		})
 	}
 }
 
 // send sends the control request c, and returns its result.
-func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got exits.ControlResult) {
+func (s *Sender) send(
+	c *exits.ControlRequest, template *message.Request, log *requestlog.Series,
+) (got exits.ControlResult) {
 	defer func() {
 		// A fault that one site's bytes trigger must not end the process.
 		if v := recover(); v != nil {
@@ -106,13 +117,13 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got e
 	s.obeyRobots(c, template)
 	if c.Costly && c.Had == 0 {
 		// Some servers do not implement HEAD, and some refuse it. Only a clear success saves the GET.
-		got = s.fetch(c, controlRequest(template, c, http.MethodHead))
+		got = s.fetch(c, controlRequest(template, c, http.MethodHead), log)
 		succeeded := got.Outcome == site.Normal && got.Grade >= site.Redirected
 		if succeeded || got.Outcome == site.Unreachable || !got.Conclusive {
 			return got
 		}
 	}
-	return s.fetch(c, controlRequest(template, c, http.MethodGet))
+	return s.fetch(c, controlRequest(template, c, http.MethodGet), log)
 }
 
 // obeyRobots changes c to the most similar request that robots.txt allows. As a last resort, that
@@ -127,7 +138,7 @@ func (s *Sender) obeyRobots(c *exits.ControlRequest, template *message.Request) 
 	}
 }
 
-func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.ControlResult {
+func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request, log *requestlog.Series) exits.ControlResult {
 	t := c.Try
 	order := send.Order{Reason: send.Control, Request: req, Exit: t, Page: c.Path}
 	if c.Precautionary {
@@ -150,6 +161,7 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 	if fault != nil {
 		summary := site.Summary{Sign: fault.Sign()}
 		s.o.Usage.AddControl(t.UsageKey(), summary, false)
+		log.Add(reasonOf(c), t.Proxy().Name, gatewayapi.Ending{Result: gatewayapi.Failed})
 		return exits.ControlResult{
 			Summary:     summary,
 			Conclusive:  summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil,
@@ -172,6 +184,7 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 	}
 
 	s.o.Usage.AddControl(t.UsageKey(), summary, true)
+	log.Add(reasonOf(c), t.Proxy().Name, requestlog.EndingOf(&summary, resp.Status))
 	if resp.Length <= maxDrained {
 		resp.Copy(maxDrained)
 	}

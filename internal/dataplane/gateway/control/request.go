@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 )
 
 // isSpecific reports whether f applies only to the URL or the body of its own request.
@@ -38,4 +40,25 @@ func controlRequest(template *message.Request, c *exits.ControlRequest, method s
 		}
 	}
 	return req
+}
+
+// reasonOf says why the control request c is sent, for the log of requests.
+func reasonOf(c *exits.ControlRequest) requestlog.Reason {
+	switch isTest := c.Kind == blocks.Test; {
+	case isTest && c.AfterBan:
+		return requestlog.TestBannedExit
+	case isTest && c.Elsewhere:
+		return requestlog.TestSite
+	case isTest:
+		return requestlog.TestPausedExit
+	case c.NeedsConnection:
+		return requestlog.TestRotation
+	case c.Precautionary:
+		return requestlog.FindControlPage
+	case c.Fresh:
+		return requestlog.CheckSilentExit
+	case c.AsSent:
+		return requestlog.RecheckExit
+	}
+	return requestlog.ExplainRejection
 }

@@ -96,7 +96,7 @@ var (
 	UpstreamRefused = of(http.StatusBadGateway, "upstream_refused",
 		"the upstream proxy rejected its credentials or this destination, or it or the site asked for payment (402)")
 	UpstreamTimeout = of(http.StatusGatewayTimeout, "upstream_timeout", "the upstream proxy did not respond in time")
-	SiteUnreachable = of(http.StatusBadGateway, "destination_unavailable",
+	SiteUnreachable = of(http.StatusBadGateway, gatewayapi.CodeSiteUnreachable,
 		"the upstream proxy cannot reach the destination")
 	SiteUntrusted = of(http.StatusBadGateway, "tls_certificate_error",
 		"the site's certificate is expired, is for another name or has an unknown issuer, so no request was sent; "+

@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
@@ -41,6 +42,15 @@ type check struct {
 	repeats *unknownPage
 	// sent counts the requests that the check has sent so far.
 	sent int
+	// log lists those requests in the record of the request that has caused the check.
+	log *requestlog.Series
+}
+
+func (c *check) reason() requestlog.Reason {
+	if c.repeats != nil {
+		return requestlog.RecheckUnknownPage
+	}
+	return requestlog.CheckUnknownPage
 }
 
 // cost returns how many requests to the site the check c can need.
@@ -143,6 +153,7 @@ func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 	if req.LastTry != nil && failed != failure.NothingFree {
 		// Only a request that was really sent is counted.
 		c.sent++
+		c.log.AddTries(c.reason(), &req.Record)
 		s.o.Usage.AddControl(req.LastTry.UsageKey(), site.Summary{Classification: req.Classification}, failed == nil)
 	}
 

@@ -27,6 +27,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -126,6 +127,8 @@ func (s *Stage) watch(req *pipeline.Request, resp *message.Response) {
 		c = s.noteOtherPage(h, needs.unknown)
 	}
 	if c != nil {
+		c.log = &requestlog.Series{}
+		req.Record.AddOwn(c.log, req.Record.Tries())
 		resp.Body = &closeHook{Body: resp.Body, closed: func() { s.start(c) }}
 	}
 }

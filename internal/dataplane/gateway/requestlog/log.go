@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
 const (
@@ -59,7 +58,7 @@ type entry struct {
 	ending  gatewayapi.Ending
 	moved   gatewayapi.MoveCause
 	tries   []try
-	omitted int
+	details *details
 }
 
 func (r *ring) push() *entry {
@@ -87,8 +86,7 @@ func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 	}
 
 	kept := &own.troubled
-	hasSucceeded := r.Ending.Result == gatewayapi.OK || r.Ending.Result == gatewayapi.Relayed
-	if hasSucceeded && len(r.tries) == 1 && r.Moved == "" {
+	if r.HasSucceeded() && len(r.tries) == 1 && r.Moved == "" && r.details == nil {
 		kept = &own.smooth
 	}
 	l.last++
@@ -105,7 +103,7 @@ func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 	e.ending = r.Ending
 	e.moved = r.Moved
 	e.tries = append(e.tries[:0], r.tries...)
-	e.omitted = r.omitted
+	e.details = r.details.clone()
 }
 
 // matches reports whether the request e matches the query q. It is enough that one of the request's
@@ -125,34 +123,30 @@ func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
 	})
 }
 
-func (t *try) verdictName() string {
-	if t.oldCookies {
-		return "old_cookies"
-	}
-	return verdictNames[t.verdict]
-}
-
-var verdictNames = map[blocks.Verdict]string{
-	blocks.ExitRefused: "refused", blocks.Paused: "paused",
-	blocks.PausedOnSuspicion: "paused", blocks.Forbidden: "forbidden",
-	blocks.ProbablyOccasional: "occasional", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
-}
-
 func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentRequest {
 	text := func(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }
 	out := gatewayapi.RecentRequest{
 		Age: gatewayapi.MillisOf(now.Sub(e.ended)), Took: gatewayapi.MillisOf(e.ended.Sub(e.arrived)),
 		Principal: principal, Session: string(e.session),
 		Method: text(e.method), Host: text(e.host), Path: text(e.path),
-		Ending: e.ending, Omitted: e.omitted, Moved: e.moved,
+		Ending: e.ending, Moved: e.moved,
 		Waited: gatewayapi.MillisOf(e.waited),
+	}
+	if d := e.details; d != nil {
+		out.Omitted = d.omitted
+		out.StopRule = d.stopRule
+		out.Own, out.OmittedOwn = d.own.describe()
 	}
 
 	for _, t := range e.tries {
-		out.Tries = append(out.Tries, gatewayapi.RecentTry{
+		described := gatewayapi.RecentTry{
 			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier,
-			Ending: t.Ending, Verdict: t.verdictName(), Kind: t.kind,
-		})
+			Ending: t.Ending, Kind: t.kind,
+		}
+		if t.decisions != nil {
+			t.decisions.describe(&described)
+		}
+		out.Tries = append(out.Tries, described)
 	}
 	return out
 }

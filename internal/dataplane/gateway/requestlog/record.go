@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // Record is what has happened to one request. It is not safe for concurrent use, and must not be
@@ -22,8 +22,8 @@ type Record struct {
 	tries []try
 	// first is the initial storage of tries, which saves an allocation for most requests.
 	first [1]try
-	// omitted counts the earlier tries that have been dropped from tries.
-	omitted int
+	// details is nil for most requests.
+	details *details
 	// BlockedTries counts the tries that were banned or rate limited, including the omitted ones.
 	BlockedTries int64
 	// Ending is what the client has got.
@@ -45,11 +45,49 @@ type try struct {
 	proxy *gatewayapi.Proxy
 	exit  string
 	gatewayapi.Ending
-	verdict blocks.Verdict
-	// oldCookies says that the try was probably refused for cookies that belong to another address.
-	// The user is shown that in place of the verdict.
-	oldCookies bool
-	kind       gatewayapi.TryKind
+	kind gatewayapi.TryKind
+	// decisions is nil for a try that got a page.
+	decisions *decisions
+}
+
+// details has the parts of a Record that a normal page does not need, so that they cost it no
+// memory.
+type details struct {
+	// omitted counts the earlier tries that have been dropped from Record.tries.
+	omitted int
+	// stopRule is the name of the rule that has given the request up, if any.
+	stopRule string
+	own      ownRequests
+}
+
+// clone returns a copy of d that only shares the series of own requests. d can be nil.
+func (d *details) clone() *details {
+	if d == nil {
+		return nil
+	}
+	copied := *d
+	copied.own.series = slices.Clone(d.own.series)
+	return &copied
+}
+
+func (r *Record) openDetails() *details {
+	if r.details == nil {
+		r.details = &details{}
+	}
+	return r.details
+}
+
+// Tries returns how many tries have ended, which is the number of the last one.
+func (r *Record) Tries() int {
+	if r.details == nil {
+		return len(r.tries)
+	}
+	return r.details.omitted + len(r.tries)
+}
+
+// HasSucceeded reports whether the request has so far ended with a page, or was relayed.
+func (r *Record) HasSucceeded() bool {
+	return r.Ending.Result == gatewayapi.OK || r.Ending.Result == gatewayapi.Relayed
 }
 
 // Begin starts the record of a request. The query is removed from path.
@@ -92,19 +130,32 @@ func (r *Record) add(t try) {
 	}
 	if len(r.tries) == gatewayapi.MaxRecentTries {
 		r.tries = slices.Delete(r.tries, 0, 1)
-		r.omitted++
+		r.openDetails().omitted++
 	}
 	r.tries = append(r.tries, t)
 }
 
 // AddResumed adds the tries of a request that has asked for the rest of the body.
 func (r *Record) AddResumed(rest *Record) {
+	earlier := r.Tries()
 	for _, t := range rest.tries {
 		t.kind = gatewayapi.ResumedTry
 		r.add(t)
 	}
-	r.omitted += rest.omitted
 	r.Moved = cmp.Or(rest.Moved, r.Moved)
+	if rest.details == nil {
+		return
+	}
+
+	d := r.openDetails()
+	d.omitted += rest.details.omitted
+	d.own.omitted += rest.details.own.omitted
+	for _, s := range rest.details.own.series {
+		d.own.add(s.Series, earlier+s.try)
+	}
+	if rule := rest.details.stopRule; rule != "" { // It has ended only the request for the rest.
+		r.AddNextRule(rule)
+	}
 }
 
 // FailBody notes that the body of the last successful try was not read to its end, for the reason
@@ -125,20 +176,14 @@ func (r *Record) LeftWhileQueued() bool {
 	return r.Ending.Error == gatewayapi.CodeClientLeft && !leftDuringTry
 }
 
-// SetVerdict notes what the response to the last try has turned out to mean.
-func (r *Record) SetVerdict(v blocks.Verdict) { r.tries[len(r.tries)-1].verdict = v }
-
-// BlameOldCookies notes that the last try was probably refused for cookies that belong to another
-// address, and not for its URL.
-func (r *Record) BlameOldCookies() { r.tries[len(r.tries)-1].oldCookies = true }
-
-// Forbidden reports whether the last verdict was that the site refuses the URL.
-func (r *Record) Forbidden() bool {
-	for _, t := range slices.Backward(r.tries) {
-		if t.verdict != blocks.Undecided {
-			exitWorks := t.verdict == blocks.Forbidden || t.verdict == blocks.Occasional
-			return exitWorks && !t.oldCookies
-		}
+// EndingOf describes a response with the summary s and the given status.
+func EndingOf(s *site.Summary, status int) gatewayapi.Ending {
+	switch {
+	case s.Outcome == site.Failed && s.Result == site.OK:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status}
+	case s.Outcome == site.Unreachable:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status, Error: gatewayapi.CodeSiteUnreachable}
+	default:
+		return gatewayapi.Ending{Result: gatewayapi.RequestResult(s.Result), Status: status, Rule: s.Rule}
 	}
-	return false
 }

@@ -57,7 +57,7 @@ func (s *State) afterOrdinary(e *Event) Action {
 	f.ordinary++
 	f.last = t.cause
 	f.wait = exits.WaitForAny
-	return Action{Step: Retry, Cause: t.cause, Blame: exits.BlameChance}
+	return Action{Step: Retry, Rule: retryRandomFailure, Cause: t.cause, Blame: exits.BlameChance}
 }
 
 // isWorthRepeating reports whether the proxy of t may do better on a new connection. This matters

@@ -5,6 +5,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
@@ -25,7 +26,7 @@ func (r *run) countResponse(t *tries.RoundTrip) gatewayapi.Ending {
 		// of the crawl that it is meant to diagnose.
 		r.o.Usage.AddTry(t.Exit.UsageKey(), reported, reported.Outcome != site.Unreachable)
 	}
-	return ending(&reported, t.Status)
+	return requestlog.EndingOf(&reported, t.Status)
 }
 
 // countFailure adds a failed try to the usage if the site may have caused the failure, or if the
@@ -62,6 +63,10 @@ func signOfPaidFailure(e *Event, isSites bool) string {
 // that were sent count against the Site's maxTries.
 func (r *run) countOthers(result *tries.Result) {
 	r.state.addLosses(result.Losses)
+	for _, controls := range result.Controls {
+		r.req.Record.AddOwn(controls, r.req.Record.Tries()+1)
+	}
+
 	for _, t := range result.Others {
 		var end gatewayapi.Ending
 		if t.Status != 0 {
@@ -85,11 +90,30 @@ func (r *run) countOthers(result *tries.Result) {
 	}
 }
 
-// record adds to the request's log entry how the try t has ended. It skips a tunnel test, which
-// only checks whether another exit reaches the site.
+// record adds to the request's log entry how the try t has ended. A tunnel test, which only checks
+// whether another exit reaches the site, is listed as a request of the gateway's own.
 func (r *run) record(t *tries.RoundTrip, e gatewayapi.Ending) {
-	if isTunnelTest := t == r.last && t.Exit != r.req.LastTry; !isTunnelTest {
-		r.req.Record.AddTry(t.Exit.Proxy(), t.Exit.ExitName(), t.Kind, e)
+	record := &r.req.Record
+	if isTunnelTest := t == r.last && t.Exit != r.req.LastTry; isTunnelTest {
+		test := &requestlog.Series{}
+		test.Add(requestlog.TestTunnel, t.Exit.Proxy().Name, e)
+		record.AddOwn(test, record.Tries())
+		return
+	}
+	record.AddTry(t.Exit.Proxy(), t.Exit.ExitName(), t.Kind, e)
+}
+
+// recordRule adds to the request's log entry the rule that has chosen the action a, after an event
+// of the given kind.
+func (r *run) recordRule(kind Kind, a *Action) {
+	switch record := &r.req.Record; {
+	case a.Step == AwaitVerdict:
+	case kind == Opened && a.Step == Relay, kind == Normal && record.HasSucceeded():
+		// A success needs no explanation, and must cost no allocation.
+	case a.Step.endsRequest():
+		record.SetStopRule(string(a.Rule))
+	default:
+		record.AddNextRule(string(a.Rule))
 	}
 }
 
@@ -102,16 +126,4 @@ func failedEnding(t *tries.RoundTrip, cause *message.Failure) gatewayapi.Ending 
 		return gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeIncomplete}
 	}
 	return failure.Ending(cause)
-}
-
-// ending describes a response with the summary s and the given status, for the log of requests.
-func ending(s *site.Summary, status int) gatewayapi.Ending {
-	switch {
-	case s.Outcome == site.Failed && s.Result == site.OK:
-		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status}
-	case s.Outcome == site.Unreachable:
-		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status, Error: failure.SiteUnreachable.Code}
-	default:
-		return gatewayapi.Ending{Result: gatewayapi.RequestResult(s.Result), Status: status, Rule: s.Rule}
-	}
 }

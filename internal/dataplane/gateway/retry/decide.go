@@ -49,7 +49,8 @@ const (
 // The rules for failures are in decide_failures.go, chance.go, dead_link.go, same_exit.go and
 // proxy_outage.go, and the rules for rejections are in decide_rejections.go and tied_link.go.
 // effort.go shortens or extends both, and stated_tries.go and per_request.go can override all the
-// other rules. history.go then works out which exits the next try may use.
+// other rules. history.go then works out which exits the next try may use. Each action has the
+// name of its rule, from rules.go.
 func Decide(s State, e Event) (State, Action) {
 	was := s.nextTry()
 	s.history.learn(&e, was)
@@ -92,18 +93,20 @@ func (s *State) applyRules(e *Event) Action {
 	case Failed, BrokenOff:
 		a = s.afterFailure(e)
 	case Opened, Normal:
-		a.Step = Relay
+		a = Action{Step: Relay, Rule: stopNoRetryNeeded}
 		if s.testsTunnel() {
 			// The tunnel test has shown that the site is up, so the session moves to another exit.
 			s.failures.tunnelTestFor = nil
-			a.Step = Retry
+			a = Action{Step: Retry, Rule: retryTunnelOpened}
 		}
 	case Rejected:
 		a = s.afterRejection(e)
 	case Judged:
 		a = s.afterVerdict(e)
-	case HostServes, HostStillFails:
-		a.Step = Retry
+	case HostServes:
+		a = Action{Step: Retry, Rule: retryHostServes}
+	case HostStillFails:
+		a = Action{Step: Retry, Rule: retryBriefly}
 	}
 
 	if !e.SiteHasWorked && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
@@ -112,7 +115,10 @@ func (s *State) applyRules(e *Event) Action {
 	if s.probeWait.outlasts(e, &a, &s.Request) {
 		s.failures.wait = exits.WaitForAny
 		s.blocked.wait = exits.WaitForAny
-		a = Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(probePause), Cause: a.Cause, Blame: a.Blame}
+		a = Action{
+			Step: Retry, Rule: retryDuringProbes, next: sameExits, NotBefore: e.Now.Add(probePause),
+			Cause: a.Cause, Blame: a.Blame,
+		}
 	}
 	return withinPaidTries(s, e, s.withinStatedTries(e, a))
 }
@@ -123,10 +129,13 @@ func (s *State) afterAdvice(e *Event) Action {
 	a := Action{Step: ChooseAgain}
 	switch e.Advice {
 	case exits.LastResort:
+		a.Rule = retryAllExitsRefused
 		s.phase = lastResort
 	case exits.HigherTier:
+		a.Rule = retryTierIsBusy
 		a.next = higherTier
 	case exits.WaitAfterAll:
+		a.Rule = retryWaitForExit
 		s.waitsAfterAll = true
 		a.next = passedExits
 	case exits.NoAdvice:
@@ -134,13 +143,17 @@ func (s *State) afterAdvice(e *Event) Action {
 	return a
 }
 
-// giveUp ends the tries. The client gets the error in the argument response, unless an earlier try
-// has got a better response from the site. Before that, a request whose proxies have an outage
-// waits for the outage to end, and a session that has moved to a higher tier without success moves
-// back down.
-func (s *State) giveUp(e *Event, response *message.Failure) Action {
+// giveUp ends the tries by the given rule. The client gets the error in the argument response,
+// unless an earlier try has got a better response from the site. Before that, a request whose
+// proxies have an outage waits for the outage to end, and a session that has moved to a higher tier
+// without success moves back down.
+func (s *State) giveUp(e *Event, rule Rule, response *message.Failure) Action {
 	response = cmp.Or(s.failures.tunnelTestFor, response)
 	s.failures.tunnelTestFor = nil
+	if e.ClientLeft {
+		rule = stopClientLeft
+	}
+
 	switch {
 	case s.outlastsOutage(e):
 		return s.beginRound(e)
@@ -152,18 +165,18 @@ func (s *State) giveUp(e *Event, response *message.Failure) Action {
 		s.phase = lastResort
 		s.failures = failures{}
 		s.blocked.wait = exits.NoWait
-		return Action{Step: LastResort, next: allExits}
+		return Action{Step: LastResort, Rule: retryLastResort, next: allExits}
 	case s.kept && e.Fault.Progress != transport.Answered:
-		return Action{Step: Replay}
+		return Action{Step: Replay, Rule: rule}
 	}
-	return Action{Step: Fail, Response: response}
+	return Action{Step: Fail, Rule: rule, Response: response}
 }
 
 func (s *State) afterRefusal(e *Event) Action {
 	if e.Refusal.Code == failure.CodeBudgetExhausted {
 		// The exhausted Budget may be why the last try was aborted, so the client is told about the
 		// Budget.
-		return s.giveUp(e, e.Refusal)
+		return s.giveUp(e, stopBudget, e.Refusal)
 	}
 
 	mayGoOn := !e.ClientLeft && !s.testsTunnel()
@@ -171,12 +184,12 @@ func (s *State) afterRefusal(e *Event) Action {
 	if pause := s.failures.retry; pause > 0 && mayGoOn && e.Now.Add(pause).Before(s.Deadline) {
 		s.failures.retry = 0
 		s.failures.again = false
-		return Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(pause)}
+		return Action{Step: Retry, Rule: retryFailedExits, next: sameExits, NotBefore: e.Now.Add(pause)}
 	}
 
 	if s.failures.again && mayGoOn {
 		s.failures.again = false
-		return Action{Step: Retry, next: sameExits}
+		return Action{Step: Retry, Rule: retryFailedExits, next: sameExits}
 	}
-	return s.giveUp(e, cmp.Or(s.failures.last, e.Refusal))
+	return s.giveUp(e, stopNoExit, cmp.Or(s.failures.last, e.Refusal))
 }

@@ -85,12 +85,12 @@ func (s *State) afterFailure(e *Event) Action {
 		s.phase = owingResponse
 	}
 	wait := s.waitAfter(&t)
-	help := s.remedy(&t)
+	help, rule := s.remedy(&t)
 	s.failures.add(&t, help, wait)
-	a := Action{Step: Retry}
+	a := Action{Step: Retry, Rule: rule}
 	switch help {
 	case noRemedy:
-		a = s.giveUp(e, t.cause)
+		a = s.giveUp(e, rule, t.cause)
 	case sameExit:
 		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.SiteHasWorked {
 			// The site may enforce a rate limit by closing connections, so the retry is delayed.
@@ -98,6 +98,7 @@ func (s *State) afterFailure(e *Event) Action {
 		}
 	case otherExit:
 		if s.failures.exits >= triesPerTier && e.HasDearer && t.blame != exits.BlameCertificate {
+			a.Rule = retryTierFailed
 			a.next = higherTier
 		}
 		pause := forRecovery.after(s.blocked.spent - 1)
@@ -170,9 +171,14 @@ func (s *State) describe(e *Event) failedTry {
 func (s *State) afterUnreachable(e *Event) Action {
 	t := s.assess(e)
 	a := Action{Step: AwaitVerdict}
-	if t.isFinal() || e.ClientLeft || e.MaxTries == 1 {
-		a = s.giveUp(e, t.cause)
-	} else {
+	switch {
+	case t.isFinal():
+		a = s.giveUp(e, stopNotRepeatable, t.cause)
+	case e.ClientLeft:
+		a = s.giveUp(e, stopClientLeft, t.cause)
+	case e.MaxTries == 1:
+		a = s.giveUp(e, stopNoTriesLeft, t.cause)
+	default:
 		s.failures = failures{last: t.cause, wait: exits.WaitForAny}
 	}
 
@@ -181,52 +187,70 @@ func (s *State) afterUnreachable(e *Event) Action {
 	return a
 }
 
-// remedy returns the kind of retry that could help after the failed try t. It may also correct
-// t.blame.
-func (s *State) remedy(t *failedTry) remedy {
+// remedy returns the kind of retry that could help after the failed try t, and the rule that says
+// so. It may also correct t.blame.
+func (s *State) remedy(t *failedTry) (remedy, Rule) {
 	f := &s.failures
 	switch {
-	case t.ClientLeft, t.Aborted != nil, t.Fault.Cause == transport.Withheld, t.isFinal(),
-		t.blame == exits.BlameSite, s.Binding == Pinned && t.blame != exits.BlameNobody:
-	// Another try is not wanted, not allowed, or would fail in the same way.
+	case t.ClientLeft:
+		return noRemedy, stopClientLeft
+	case t.Aborted != nil:
+		return noRemedy, stopAborted
+	case t.Fault.Cause == transport.Withheld:
+		return noRemedy, stopNotSent
+	case t.isFinal():
+		return noRemedy, stopNotRepeatable
+	case t.blame == exits.BlameSite:
+		return noRemedy, stopSiteFault
+	case s.Binding == Pinned && t.blame != exits.BlameNobody:
+		return noRemedy, stopPinned
 	case t.blame == exits.BlameNobody:
 		// An idle connection turned out to be closed, or the gateway itself has aborted the try.
 		if f.mayCutAgain() {
-			return sameExit
+			return sameExit, retryNewConnection
 		}
+		return noRemedy, stopCutTooOften
 	case t.blame == exits.BlameID && f.unserved+1 < maxUnserved && !t.late:
 		// The vendor may have an exit for another ID.
-		return sameExit
+		return sameExit, retryOtherID
 	case t.blame == exits.BlameRoute && f.unroutable < maxFree && !t.late && !s.inSession():
 		// An exit of the other address family may have a route.
-		return sameExit
+		return sameExit, retryNoRoute
 	case t.cause == failure.SiteReset && s.inSession() && !t.spent:
 		// The try is repeated on a new connection through the same exit. That connection shows
 		// whether the proxy has died, and if so moves the session.
 		t.blame = exits.BlameNobody
-		return sameExit
+		return sameExit, retrySessionWasReset
 	case s.inspected() && t.mayCountAtSite() && !t.blame.Certain():
 		// The site may be the cause, so the Site's maxTries limits the retries.
-		if !t.spent && !s.inSession() {
-			return otherExit
+		if t.spent {
+			return noRemedy, stopNoTriesLeft
 		}
+		if s.inSession() {
+			return noRemedy, stopKeepsExit
+		}
+		return otherExit, retrySiteMayHaveFailed
 	case t.mayBeForged() && f.exits+1 < maxForged && !t.late && !s.inSession():
 		// In a proxy list, many proxies may forge certificates. Tries through them do not reach the
 		// site, so more exits are tried.
-		return otherExit
-	case f.exits+1 >= maxFailedExits, t.late, s.Binding == StrictSession:
-		// The request may try no further exit, or has no time left.
+		return otherExit, retryForgedCertificate
+	case f.exits+1 >= maxFailedExits:
+		return noRemedy, stopFailedExits
+	case t.late:
+		return noRemedy, stopConnectTime
+	case s.Binding == StrictSession:
+		return noRemedy, stopStrictSession
 	case t.OutsideSession && !t.showsBrokenProxy():
 		// The request is for a host outside the session's site, and the exit may still work for the
 		// session's own site.
 	case !s.inSession(), t.blame.Certain():
-		return otherExit
+		return otherExit, retryProxyFailed
 	case !t.sent, t.blame == exits.BlameRoute:
 		// The session must not move just because the site is down, so a tunnel test first checks
 		// whether another exit reaches the site.
-		return testTunnelFirst
+		return testTunnelFirst, retryTestTunnel
 	}
-	return noRemedy
+	return noRemedy, stopKeepsExit
 }
 
 // add counts the failed try t, and records whether the next try waits for an exit.

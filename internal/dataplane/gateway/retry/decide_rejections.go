@@ -25,9 +25,12 @@ func (s *State) afterRejection(e *Event) Action {
 	a := Action{Step: AwaitVerdict}
 	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.HasRetryAfter
 	onlyExitRefused := s.Binding == StrictSession && e.Sign.Outcome == site.Refused && !saysLimit
-	if !s.mayRepeat(e.MaxTries) || onlyExitRefused {
-		a.Step = Relay
-	} else {
+	switch {
+	case !s.mayRepeat(e.MaxTries):
+		a = Action{Step: Relay, Rule: s.whyNotRepeated()}
+	case onlyExitRefused:
+		a = Action{Step: Relay, Rule: stopStrictSession}
+	default:
 		// The site has responded, so the earlier failures to reach it no longer count.
 		s.blocked.responses++
 		s.failures = failures{}
@@ -69,12 +72,15 @@ func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
 func (s *State) afterVerdict(e *Event) Action {
 	switch v := e.Verdict; {
 	case s.sessionTier.isInHigherTier(e) && v != blocks.ExitRefused:
-		return s.abandon(e)
-	case v == blocks.Undecided, e.Final,
-		v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
-		return s.abandon(e)
+		return s.abandon(e, stopHigherTierFailed)
+	case v == blocks.Undecided:
+		return s.abandon(e, stopNoVerdict)
+	case e.Final:
+		return s.abandon(e, cmp.Or(Rule(e.LastTryRule), stopFinalVerdict))
+	case v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
+		return s.abandon(e, stopStrictSession)
 	case s.errorPages.showDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
-		return s.abandon(e)
+		return s.abandon(e, stopDeadHost)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.PausedOnSuspicion, v == blocks.ProbablyOccasional:
 		return s.afterExitsFault(e)
 	case s.explores(e):
@@ -85,8 +91,8 @@ func (s *State) afterVerdict(e *Event) Action {
 	return s.afterForbidden(e)
 }
 
-func (s *State) abandon(e *Event) Action {
-	return s.giveUp(e, cmp.Or(s.failures.last, failure.NothingFree))
+func (s *State) abandon(e *Event, rule Rule) Action {
+	return s.giveUp(e, rule, cmp.Or(s.failures.last, failure.NothingFree))
 }
 
 // afterExitsFault handles a rejection for which the exit or the login is, or may turn out to be,
@@ -102,36 +108,43 @@ func (s *State) afterExitsFault(e *Event) Action {
 
 	b.wait = exits.WaitForAny
 	if free := e.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(e.MaxTries) {
-		return s.abandon(e)
+		return s.abandon(e, stopNoFreeTries)
 	}
 
 	var pause time.Duration
+	rule := retryExitMayBeCause
 	switch {
 	case e.Verdict == blocks.ExitRefused:
 		// The site refuses this exit, which says nothing about the next exit, so no pause is
 		// needed.
+		rule = retryExitIsRefused
 	case b.sign.HasRetryAfter && b.free >= quickEnds:
 		// A site may keep asking for the same short wait for ever, so the pauses grow.
+		rule = retryWaitIsStatedAgain
 		pause = forFalseEnd.after(b.free - quickEnds)
 	case e.Guest && b.free >= quickAsGuest:
 		// The host only seems to belong to a hosting platform with a shared rate limit, and may
 		// reject every client. The request therefore pauses, and requests for the platform's other
 		// hosts test that limit instead.
+		rule = retryPlatformMayLimit
 		pause = forGuest.after(b.free - quickAsGuest)
 	case b.free > quickFree:
 		// The rate limit is probably not per address. The request pauses, so that it does not use
 		// up its tries on a long list of exits.
+		rule = retryManyRejections
 		pause = forLimit.after((b.free - quickFree) / 3)
 	case e.Verdict == blocks.ProbablyOccasional && b.byChance > 0 &&
 		b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries:
 		// The next try may be the request's last, so the pause is long enough to outlast a limit on
 		// requests per second.
+		rule = retryLastAfterLimit
 		pause = e.restOf(lastPause)
 	case e.Strikes > 0 && e.Verdict != blocks.Paused:
 		// Changing the exit without a pause has not helped.
+		rule = retryQuickTryFailed
 		pause = e.restOf(forRecovery.after(e.Strikes - 1))
 	}
-	return Action{Step: Retry, NotBefore: s.resumeAfter(pause, e.Now)}
+	return Action{Step: Retry, Rule: rule, NotBefore: s.resumeAfter(pause, e.Now)}
 }
 
 // afterChance handles a rejection for which chance or the URL is to blame (blocks.Occasional). It
@@ -155,21 +168,29 @@ func (s *State) afterChance(e *Event) Action {
 	}
 
 	resume := e.Now.Add(pause)
-	if left <= 0 || resume.After(s.Deadline) {
-		return s.abandon(e)
+	if left <= 0 {
+		return s.abandon(e, stopNoTriesLeft)
+	}
+	if resume.After(s.Deadline) {
+		return s.abandon(e, stopPauseIsTooLong)
+	}
+
+	rule := retryMayBeChance
+	if left <= e.ExtraTries {
+		rule = retryExtraTry
 	}
 
 	mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.HasRetryAfter && e.ExtraTries == 0
 	movesUp := mayBeNetwork && e.HasDearer && left == 1
 	if !movesUp {
-		return Action{Step: Retry, NotBefore: resume}
+		return Action{Step: Retry, Rule: rule, NotBefore: resume}
 	}
 	if !e.ExitNotCleared {
 		// The exit was not the cause, so the URL counts as forbidden, and gets only one try in the
 		// higher, more expensive tier.
 		b.extra |= policy.Above(e.Tier)
 	}
-	return Action{Step: Retry, NotBefore: resume, next: higherTier}
+	return Action{Step: Retry, Rule: retryNetworkMayBeRefused, NotBefore: resume, next: higherTier}
 }
 
 // afterForbidden decides what to do after a refusal for which the URL, rather than the exit, may be
@@ -201,10 +222,13 @@ func (s *State) afterForbidden(e *Event) Action {
 		if groupMayBeBlocked && s.sessionTier.mayMoveUp(e, b.sign, s.Path) {
 			return s.sessionTier.moveUp()
 		}
-		return s.abandon(e)
+		if extra {
+			return s.abandon(e, stopForbidden)
+		}
+		return s.abandon(e, stopNoTriesLeft)
 	}
 
-	later := Action{Step: Retry, NotBefore: s.resumeAfter(forRecovery.after(b.spent-1), e.Now)}
+	later := s.resumeAfter(forRecovery.after(b.spent-1), e.Now)
 	tierHasFailed := e.Unpromising || b.inTier >= triesPerTier
 	staysInTier := !e.HasDearer || mayBeLimit
 	switch {
@@ -212,7 +236,7 @@ func (s *State) afterForbidden(e *Event) Action {
 		// The session tries again later: another request may soon find a page that shows whether
 		// the exit is refused, and a control request may have got past a rate limit by luck.
 		b.wait = exits.WaitForAny
-		return later
+		return Action{Step: Retry, Rule: retrySessionKeepsExit, NotBefore: later}
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
 	// A forbidden URL is no reason to move a session. A logged-in request would only get the login
 	// form through another exit.
@@ -220,15 +244,18 @@ func (s *State) afterForbidden(e *Event) Action {
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		b.inTier = 0
 		b.leftWorkingGroup = e.SiteHasWorked && !e.Unpromising
-		return Action{Step: Retry, next: higherTier}
+		return Action{Step: Retry, Rule: retryNetworkMayBeRefused, next: higherTier}
 	case b.forbidden >= maxForbidden:
 	// The URL is forbidden through every exit that was worth trying.
 	case e.Verdict == blocks.Unknown && staysInTier:
 		// The rejection may be a rate limit that the control requests have run into too, so the
 		// retry is delayed.
-		return later
+		if b.spent >= e.MaxTries {
+			return Action{Step: Retry, Rule: retryExtraTry, NotBefore: later}
+		}
+		return Action{Step: Retry, Rule: retryMayBeLimit, NotBefore: later}
 	default:
-		return Action{Step: Retry}
+		return Action{Step: Retry, Rule: retryURLMayBeForbidden}
 	}
-	return s.abandon(e)
+	return s.abandon(e, stopForbidden)
 }

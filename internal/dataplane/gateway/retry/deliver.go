@@ -92,7 +92,9 @@ func (r *run) Close() {
 		r.last = nil
 	}
 	r.releaseBody()
-	r.o.Controls.Start(r.current.End(r.conclusion), r.req.Request)
+	if checks := r.current.End(r.conclusion); len(checks) > 0 {
+		r.startChecks(checks, r.req.Record.Tries())
+	}
 }
 
 func (r *run) describe(resp *message.Response, t *exits.Try) {

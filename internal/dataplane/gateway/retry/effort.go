@@ -92,7 +92,7 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 		// The proxy may have refused the connection because it was full, so the request gets one
 		// extra try.
 		s.brief.waitedForRoom = true
-		return Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(forLuck.first)}, true
+		return Action{Step: Retry, Rule: retryProxyWasFull, next: sameExits, NotBefore: e.Now.Add(forLuck.first)}, true
 	}
 
 	s.brief.tries++
@@ -104,16 +104,17 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 
 	if s.brief.tries < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
 		if e.Sign.Final || s.brief.awaitedFirstPage {
-			return Action{Step: Retry}, true
+			return Action{Step: Retry, Rule: retryBriefly}, true
 		}
 		// A busy host can reject requests in any way except with a challenge page, so the request
 		// first waits to see whether the host serves another request.
 		s.brief.awaitedFirstPage = true
-		return Action{Step: AwaitFirstPage}, true
+		return Action{Step: AwaitFirstPage, Rule: retryAfterOtherRequests}, true
 	}
 
 	// A host can refuse a whole network, so a higher tier of proxies may still help.
-	return Action{Step: Retry, next: higherTier}, e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign)
+	goesOn = e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign)
+	return Action{Step: Retry, Rule: retryNetworkMayBeRefused, next: higherTier}, goesOn
 }
 
 // afterBriefRejection handles the rejection of a request that gets only a few quick tries, as in a
@@ -123,8 +124,11 @@ func (s *State) afterBriefRejection(e *Event) Action {
 	movesSession := e.SessionHasBetterExit && blocks.MayBeBan(e.Sign)
 	keepsExit := s.inSession() && !movesSession
 	sessionHasRetried := keepsExit && s.brief.tries >= briefRetries
-	if !goesOn || !s.mayRepeat(e.MaxTries) || sessionHasRetried {
-		return Action{Step: Relay}
+	if !s.mayRepeat(e.MaxTries) {
+		return Action{Step: Relay, Rule: s.whyNotRepeated()}
+	}
+	if !goesOn || sessionHasRetried {
+		return Action{Step: Relay, Rule: stopBriefEffort}
 	}
 
 	s.blocked.responses++
@@ -137,8 +141,15 @@ func (s *State) afterBriefFailure(e *Event) Action {
 	t := s.assess(e)
 	s.failures.add(&t, otherExit, exits.NoWait)
 	a, goesOn := s.tryBriefly(e)
-	if !goesOn || t.isFinal() || t.ClientLeft || t.late {
-		a = s.giveUp(e, t.cause)
+	switch {
+	case t.isFinal():
+		a = s.giveUp(e, stopNotRepeatable, t.cause)
+	case t.ClientLeft:
+		a = s.giveUp(e, stopClientLeft, t.cause)
+	case !goesOn:
+		a = s.giveUp(e, stopBriefEffort, t.cause)
+	case t.late:
+		a = s.giveUp(e, stopConnectTime, t.cause)
 	}
 	a.Cause = t.cause
 	a.Blame = t.blame
@@ -161,10 +172,9 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 // endsBriefEffort reports whether step, which follows e, gives up a request that has had only a
 // brief effort (a few quick tries) and has got no page.
 func (s *State) endsBriefEffort(e *Event, step Step) bool {
-	isLast := step == Relay || step == Replay || step == Fail
 	isJudgedBriefly := s.sessionTier.hasAskedForVerdict() && e.Effort == breadth.Brief
 	wasBrief := s.brief.tries > 0 || isJudgedBriefly
-	return wasBrief && isLast && e.Kind != Normal
+	return wasBrief && step.endsRequest() && e.Kind != Normal
 }
 
 // reach says whether a brief effort (a few quick tries) for the request can use any exit, or only
@@ -234,5 +244,5 @@ func (s *State) explore(e *Event) Action {
 		b.spent++
 	}
 	b.wait = exits.NoWait
-	return Action{Step: Retry}
+	return Action{Step: Retry, Rule: retryUnseenExit}
 }

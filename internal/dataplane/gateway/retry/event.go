@@ -121,6 +121,8 @@ const (
 // Action is what the retry loop does after an Event. It is the result of Decide.
 type Action struct {
 	Step Step
+	// Rule names the decision. It is empty for AwaitVerdict, which only puts the decision off.
+	Rule Rule
 	// NotBefore is the earliest time at which a Retry may begin, or zero.
 	NotBefore time.Time
 	// Response is the error that the client gets if Step is Fail.
@@ -163,6 +165,8 @@ const (
 	// retried.
 	AwaitFirstPage
 )
+
+func (s Step) endsRequest() bool { return s == Fail || s == Relay || s == Replay }
 
 func (s Step) sendsAgain() bool { return s == Retry || s == LastResort || s == AwaitFirstPage }
 

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
@@ -59,10 +60,12 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		}
 
 		if next.Step == Relay {
+			r.recordRule(event.Kind, &next)
 			return r.relay(conclusion), nil
 		}
 
 		r.endTry(event.Kind, next.Cause, conclusion)
+		r.recordRule(event.Kind, &next)
 		if next.Suspect != nil {
 			r.state.history.addRejection(r.current.RejectedTry())
 		}
@@ -112,10 +115,11 @@ func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
 		r.withhold()
 	case Opened: // the try only tested whether an exit reaches the site
 		r.last.Close()
+		r.record(r.last, gatewayapi.Ending{Result: gatewayapi.Relayed})
 	default:
 		return
 	}
-	r.o.Controls.Start(r.current.End(c), r.req.Request)
+	r.startChecks(r.current.End(c), r.req.Record.Tries())
 }
 
 func (r *run) awaitVerdict(ctx context.Context) Event {
@@ -123,10 +127,7 @@ func (r *run) awaitVerdict(ctx context.Context) Event {
 	began := r.o.Clock.Now()
 	explanation, assessment := r.current.AwaitVerdict(ctx, r.currentNeed(),
 		policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
-	r.req.Record.SetVerdict(explanation.Verdict)
-	if explanation.BlamesCookies {
-		r.req.Record.BlameOldCookies()
-	}
+	r.req.Record.SetVerdict(&explanation.Diagnosis)
 
 	event := r.event(ctx, Judged)
 	event.Explanation = explanation

@@ -21,8 +21,14 @@ import (
 func (r *run) report(o exits.Outcome) exits.Findings {
 	o.Earlier = r.currentNeed()
 	found := r.current.Report(&o)
-	r.o.Controls.Start(found.Checks, r.req.Request)
+	r.startChecks(found.Checks, r.req.Record.Tries()+1) // The try is recorded after its report.
 	return found
+}
+
+// startChecks starts the control requests of checks. try is the number of the try that has caused
+// them.
+func (r *run) startChecks(checks []*exits.Check, try int) {
+	r.req.Record.AddOwn(r.o.Controls.Start(checks, r.req.Request), try)
 }
 
 // responded reports the response to the last try, and returns the Event that it amounts to.

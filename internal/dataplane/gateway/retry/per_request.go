@@ -78,20 +78,29 @@ func afterPaidRejection(s *State, e *Event) Action {
 	resume := e.Now.Add(e.RetryAfter)
 	isForbiddenURL := s.blocked.extra.Has(e.Tier)
 	switch {
-	case s.paid >= maxPaidTries, !s.mayRepeat(e.MaxTries), !s.stated.hasLeft(1):
+	case s.paid >= maxPaidTries:
+		return Action{Step: Relay, Rule: stopPaidTries}
+	case !s.mayRepeat(e.MaxTries):
+		return Action{Step: Relay, Rule: s.whyNotRepeated()}
+	case !s.stated.hasLeft(1):
+		return Action{Step: Relay, Rule: stopStatedTries}
 	case s.sessionTier.isInHigherTier(e):
-		return s.abandon(e)
-	case isForbiddenURL, e.Effort == breadth.Single, e.RetryAfter > 0 && resume.After(s.Deadline):
-	default:
-		s.blocked.responses++
-		s.failures = failures{}
-		a := Action{Step: Retry, NotBefore: resume, PassExit: e.Rotating}
-		if e.HasDearer {
-			a.next = higherTier
-		}
-		return a
+		return s.abandon(e, stopHigherTierFailed)
+	case isForbiddenURL:
+		return Action{Step: Relay, Rule: stopForbidden}
+	case e.Effort == breadth.Single:
+		return Action{Step: Relay, Rule: stopBriefEffort}
+	case e.RetryAfter > 0 && resume.After(s.Deadline):
+		return Action{Step: Relay, Rule: stopPauseIsTooLong}
 	}
-	return Action{Step: Relay}
+
+	s.blocked.responses++
+	s.failures = failures{}
+	a := Action{Step: Retry, Rule: retryPaidRejection, NotBefore: resume, PassExit: e.Rotating}
+	if e.HasDearer {
+		a.next = higherTier
+	}
+	return a
 }
 
 // withinPaidTries enforces maxPaidTries. It returns the action a, or an action that fails the
@@ -100,7 +109,10 @@ func withinPaidTries(s *State, e *Event, a Action) Action {
 	switch {
 	case !e.Paid, e.isVendorsLimit(), !a.Step.sendsAgain():
 	case s.paid >= maxPaidTries:
-		return Action{Step: Fail, Response: cmp.Or(a.Cause, failure.UpstreamFailed), Cause: a.Cause, Blame: a.Blame}
+		return Action{
+			Step: Fail, Rule: stopPaidTries, Response: cmp.Or(a.Cause, failure.UpstreamFailed),
+			Cause: a.Cause, Blame: a.Blame,
+		}
 	case e.Fault.Cause == transport.Explained && !e.isVendorsRefusal():
 		a.NotBefore = s.resumeAfter(vendorPause, e.Now)
 	}

@@ -88,7 +88,7 @@ func (e *Event) failedAtVia() bool {
 // same way.
 func (s *State) afterViaFailure(e *Event) Action {
 	s.failures.last = failure.ViaFailed
-	a := s.giveUp(e, failure.ViaFailed)
+	a := s.giveUp(e, stopViaFailed, failure.ViaFailed)
 	a.Cause = failure.ViaFailed
 	return a
 }
@@ -165,5 +165,5 @@ func (s *State) beginRound(e *Event) Action {
 	s.blocked.wait = exits.WaitForAny
 	s.history.tiers = o.tiers
 	s.history.doubts.forgetSuspects()
-	return Action{Step: Retry, next: sameExits, NotBefore: resume}
+	return Action{Step: Retry, Rule: retryProxyOutage, next: sameExits, NotBefore: resume}
 }

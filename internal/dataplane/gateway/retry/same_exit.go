@@ -70,7 +70,7 @@ func (s *State) repeatConnection(t *failedTry) Action {
 	f.repeats++
 	f.last = t.cause
 	f.wait = exits.WaitForAny
-	return Action{Step: Retry, Cause: t.cause, Blame: exits.BlameChance}
+	return Action{Step: Retry, Rule: retrySameExit, Cause: t.cause, Blame: exits.BlameChance}
 }
 
 // showsBrokenProxy reports whether the proxy would fail in the same way for any host. Some proxies

@@ -42,7 +42,7 @@ func (t *sessionTier) mayMoveUp(e *Event, sign site.Sign, path string) bool {
 
 func (t *sessionTier) moveUp() Action {
 	*t = sessionMovedUp
-	return Action{Step: Retry, next: higherTier}
+	return Action{Step: Retry, Rule: retrySessionMovesUp, next: higherTier}
 }
 
 // isInHigherTier reports whether the session may be bound to the tier that it has moved up to. An
@@ -55,5 +55,5 @@ func (t *sessionTier) isInHigherTier(e *Event) bool {
 // again.
 func (t *sessionTier) moveDown() Action {
 	*t = sessionReturned
-	return Action{Step: Retry, next: lowerTier}
+	return Action{Step: Retry, Rule: retrySessionMovesDown, next: lowerTier}
 }

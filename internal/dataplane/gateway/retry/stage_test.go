@@ -217,7 +217,7 @@ func proxy(name string, change func(*gatewayapi.Proxy)) gatewayapi.Proxy {
 	return p
 }
 
-func newStage(t *testing.T, fleet *exitstest.Fleet, replies []reply) *retry.Stage {
+func newStage(t testing.TB, fleet *exitstest.Fleet, replies []reply) *retry.Stage {
 	now := clock.RealClock{}
 	sender := send.New(&network{replies: replies}, fleet.History)
 	controls := control.NewSender(control.Options{

@@ -252,6 +252,20 @@ func (s *State) mayResend(maxTries int) bool {
 // be sent again.
 func (s *State) mayRepeat(maxTries int) bool { return s.mayResend(maxTries) && !s.BestEffort }
 
+// whyNotRepeated returns the rule for passing a rejection on to the client because mayRepeat is
+// false.
+func (s *State) whyNotRepeated() Rule {
+	switch {
+	case s.Repeat != Always:
+		return stopNotRepeatable
+	case s.phase.isLast():
+		return stopLastTry
+	case s.BestEffort:
+		return stopThirdParty
+	}
+	return stopNoTriesLeft
+}
+
 // withheld records that a response was held back from the client. whole says whether all of that
 // response is in memory.
 func (s *State) withheld(whole bool) {

@@ -67,10 +67,11 @@ func (s *State) withinStatedTries(e *Event, a Action) Action {
 	switch {
 	case !a.Step.sendsAgain(), !s.inspected():
 	case !s.stated.hasLeft(1) && s.kept:
-		return Action{Step: Replay, Cause: a.Cause, Blame: a.Blame}
+		return Action{Step: Replay, Rule: stopStatedTries, Cause: a.Cause, Blame: a.Blame}
 	case !s.stated.hasLeft(1):
 		return Action{
 			Step:     Fail,
+			Rule:     stopStatedTries,
 			Response: cmp.Or(a.Cause, s.failures.last, failure.NothingFree),
 			Cause:    a.Cause,
 			Blame:    a.Blame,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -183,7 +184,19 @@ func (t turn) String() string {
 	add(a.Step == Retry && need.Returns, "returning")
 	add(a.Step == Retry && need.Wait == exits.NoWait, "if free")
 	add(a.Cause != nil, "(", blameNames[a.Blame], ")")
+	add(!hasFittingRule(&a), "under the wrong name ", strconv.Quote(string(a.Rule)))
 	return words
+}
+
+// hasFittingRule reports whether a has a name that agrees with its step.
+func hasFittingRule(a *Action) bool {
+	switch {
+	case a.Step == AwaitVerdict:
+		return a.Rule == ""
+	case a.Step.endsRequest():
+		return strings.HasPrefix(string(a.Rule), "Stop/")
+	}
+	return strings.HasPrefix(string(a.Rule), "Retry/")
 }
 
 // play describes the action that follows each event.

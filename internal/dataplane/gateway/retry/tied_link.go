@@ -32,6 +32,7 @@ func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
 	case e.Kind != Judged, *l != linkUntested, sign.Outcome == site.Unreachable:
 	case a.Step == Retry && e.MayReturn && mayBeAboutLink(sign, e.Diagnosis):
 		*l = linkReturning
+		a.Rule = retrySignedLink
 		a.next = anyExit
 		a.NotBefore = time.Time{}
 	default:

@@ -15,10 +15,13 @@ func afterVendorsLimit(s *State, e *Event) Action {
 	s.history.limit = exits.EarlierLimit{Try: e.Try, Until: e.Now.Add(vendorPause)}
 
 	t := s.assess(e)
-	a := Action{Step: Retry}
-	// A site can imitate the vendor's response, so a request with side effects is not sent again.
-	if t.isFinal() || s.Binding == Pinned {
-		a = s.giveUp(e, t.cause)
+	a := Action{Step: Retry, Rule: retryVendorLimit}
+	switch {
+	case t.isFinal():
+		// A site can imitate the vendor's response, so a request with side effects is not sent again.
+		a = s.giveUp(e, stopNotRepeatable, t.cause)
+	case s.Binding == Pinned:
+		a = s.giveUp(e, stopPinned, t.cause)
 	}
 	a.Cause = t.cause
 	a.Blame = exits.BlameLimit

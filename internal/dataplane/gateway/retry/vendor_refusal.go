@@ -15,12 +15,17 @@ func (e *Event) isVendorsRefusal() bool {
 func afterVendorsRefusal(s *State, e *Event) Action {
 	t := s.assess(e)
 	s.failures.add(&t, otherExit, exits.NoWait)
-	a := Action{Step: Retry}
+	a := Action{Step: Retry, Rule: retryVendorRefusal}
 
-	// A vendor's refusal of a single request is no reason to move a session or a login to another
-	// exit.
-	if t.isFinal() || s.Binding != Unbound || s.failures.exits >= maxFailedExits {
-		a = s.giveUp(e, t.cause)
+	switch {
+	case t.isFinal():
+		a = s.giveUp(e, stopNotRepeatable, t.cause)
+	case s.Binding != Unbound:
+		// A vendor's refusal of a single request is no reason to move a session or a login to
+		// another exit.
+		a = s.giveUp(e, stopKeepsExit, t.cause)
+	case s.failures.exits >= maxFailedExits:
+		a = s.giveUp(e, stopFailedExits, t.cause)
 	}
 	a.Cause = t.cause
 	a.Blame = t.blame

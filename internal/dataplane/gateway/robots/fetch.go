@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
@@ -58,6 +59,7 @@ func (s *Stage) fetch(
 		}
 
 		resp, failed := s.next.RoundTrip(limited, req)
+		from.Record.AddOwnRequest(requestlog.FetchRobots, &req.Record)
 		switch {
 		case ctx.Err() != nil && failed != nil:
 			return nil, failure.NothingFree
@@ -104,6 +106,7 @@ func (s *Stage) speaksTLS(ctx context.Context, from *pipeline.Request, k key) bo
 	probe.Head = message.Head{Method: http.MethodConnect}
 	probe.Inspected = false
 	resp, failed := s.next.RoundTrip(ctx, probe)
+	from.Record.AddOwnRequest(requestlog.TestTLS, &probe.Record)
 	if failed == nil {
 		resp.Body.Close()
 	}

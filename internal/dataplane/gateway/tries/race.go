@@ -141,7 +141,17 @@ func (r *race) finish(t *RoundTrip) {
 		found = t.Exit.Report(&exits.Outcome{Kind: exits.Lost, Step: t.Step})
 		r.addLoss(Loss{Setback: found.Setback})
 	}
-	r.o.Controls.Start(append(found.Checks, t.Exit.End(conclusion)...), &r.template)
+
+	checks := append(found.Checks, t.Exit.End(conclusion)...)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.startChecksLocked(checks)
+}
+
+func (r *race) startChecksLocked(checks []*exits.Check) {
+	if controls := r.o.Controls.Start(checks, &r.template); controls != nil {
+		r.result.Controls = append(r.result.Controls, controls)
+	}
 }
 
 func (r *race) addLoss(l Loss) {

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -95,6 +96,8 @@ type Result struct {
 	Others []*RoundTrip
 	// Losses describes the tries in Others that have failed or were overtaken.
 	Losses []Loss
+	// Controls lists the control requests that silent tries and those in Others have caused.
+	Controls []*requestlog.Series
 }
 
 // WasSent reports whether any try has sent the request.

@@ -64,7 +64,7 @@ func (s *supervisor) review(ctx context.Context) bool {
 		live[next.try].held.Release()
 	case next.action == checkExit:
 		live[next.try].checked = true
-		s.o.Controls.Start(live[next.try].Exit.Overdue(), &s.template)
+		s.startChecksLocked(live[next.try].Exit.Overdue())
 	case next.action == giveUp:
 		newest.stopLocked(Cancelled)
 	case next.action == keepWaiting, awaitsExit, now.Before(s.notBefore):

@@ -33,7 +33,7 @@ var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
 	},
 	{
-		// The exit is the cause of the rejection, and HoldBack has paused it.
+		// The exit is the cause of the rejection, and is now paused.
 		Name: "exit-is-paused",
 		When: func(v Waiter) bool { return v.Cause.IsExit() && v.Exit.IsPaused },
 		Then: Ruling{Verdict: Paused},

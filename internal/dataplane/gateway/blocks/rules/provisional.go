@@ -23,7 +23,7 @@ type Presumption struct {
 // Provisional gives the verdict on a rejection that waits for no control request.
 var Provisional = newTable("Provisional", []Rule[Unchecked, Presumption]{
 	{
-		// The login's rate limit explains the rejection. Amend changes the verdict to Paused if the
+		// The login's rate limit explains the rejection. Amend/login-is-stopped takes over if the
 		// login is stopped.
 		Name: "login-is-limited",
 		When: func(v Unchecked) bool { return v.Action == BlameLogin },

@@ -26,7 +26,8 @@ type Dismissal struct {
 // Intake picks the rejections that are no evidence about the site. Any other goes on to Screen.
 var Intake = newTable("Intake", []Rule[Arrival, Dismissal]{
 	{
-		// The rejection has been dealt with already, and must not count against a successor.
+		// The exit was banned, dropped or replaced during the try. The rejection has thus been dealt
+		// with already, and must not count against a successor.
 		Name: "exit-is-gone",
 		When: func(v Arrival) bool { return v.ExitIsGone },
 		Then: Dismissal{Ruling: Ruling{Verdict: ExitRefused}},

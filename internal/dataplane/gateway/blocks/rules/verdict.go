@@ -82,6 +82,8 @@ type Diagnosis struct {
 	Ruling
 	// Rule is the name of the rule that has given the verdict.
 	Rule string
+	// LastTryRule is the name of the row of LastTry that has set Final, if any.
+	LastTryRule string
 	// Strikes counts the request's earlier tries that were judged without a control request, and
 	// for which the exit has not turned out to have caused the rejection.
 	Strikes int

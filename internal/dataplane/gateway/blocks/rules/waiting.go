@@ -63,13 +63,15 @@ var WhileWaiting = newTable("WhileWaiting", []Rule[Wait, Shortcut]{
 		Then: Shortcut{Verdict: Undecided},
 	},
 	{
-		// No control request can test the old exit any more.
+		// The proxy has changed, or is taken to rotate its address from now on, so no control request
+		// can test the old exit any more.
 		Name: "exit-was-replaced",
 		When: func(v Wait) bool { return v.ExitWasReplaced },
 		Then: Shortcut{Verdict: ExitRefused},
 	},
 	{
-		// The site probably limits connections.
+		// The try was refused while others used the same exit, and the site has served the exit's
+		// group since. It probably limits connections.
 		Name: "concurrent-try-was-served",
 		When: func(v Wait) bool { return v.RefusedBesideOthers && v.GroupHasWorked },
 		Then: Shortcut{Verdict: Paused, Basis: ConcurrentPage},
@@ -88,7 +90,8 @@ var WhileWaiting = newTable("WhileWaiting", []Rule[Wait, Shortcut]{
 		Then: Shortcut{Verdict: Paused, Basis: EarlierExit},
 	},
 	{
-		// The control request that tests a silent or paced exit can take minutes.
+		// The control request that tests a silent or paced exit can take minutes, and another exit is
+		// free.
 		Name: "control-is-late",
 		When: func(v Wait) bool { return v.OtherExitIsFree },
 		Then: Shortcut{Verdict: Paused, Basis: IdleExit},
