@@ -25,6 +25,7 @@ func (f *flakyExits) String() string {
 func generateFlaky(seed int) *traits {
 	g := generate(seed)
 	g.flaky = drawFlakyExits(seed)
+	g.https = true
 	g.drawCrawler(seed)
 	return g
 }
@@ -34,6 +35,7 @@ func generateFlakyFleet(seed int) *fleetWorld {
 	f := generateFleet(seed)
 	f.flaky = drawFlakyExits(seed)
 	f.flaky.Rotating = false
+	f.https = true
 	f.about += "; " + f.flaky.String()
 	return f
 }
