@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
@@ -38,20 +37,18 @@ func (s *sites) noteTunnel(use *tunnelUse) {
 }
 
 // WantsAhead implements transport.Opener.
-func (n *flakyNetwork) WantsAhead(to message.Destination, r *transport.Route) bool {
+func (n *flakyNetwork) WantsAhead(to transport.Server, r *transport.Route) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !slices.ContainsFunc(n.idle[keyOf(to.Host, &transport.Attempt{Route: *r})], n.isOpen)
+	return !slices.ContainsFunc(n.idle[keyOf(to.ServerName, &transport.Attempt{Route: *r})], n.isOpen)
 }
 
 // OpenAhead implements transport.Opener. The site's model sees only requests, so its firewall meets the
 // first request on the connection, and not the handshake.
-func (n *flakyNetwork) OpenAhead(
-	ctx context.Context, to message.Destination, r *transport.Route, timeout time.Duration,
-) (transport.AheadConn, *transport.Fault) {
-	a := &transport.Attempt{Route: *r, ConnectTimeout: timeout}
-	c := &aheadConnection{connection: n.acquire(to.Host, a), n: n, use: &tunnelUse{isAhead: true}}
-	c.release = n.sites.log.OpensAhead(r.Owner.Principal, to.Host)
+func (n *flakyNetwork) OpenAhead(ctx context.Context, to transport.Server, r *transport.Route) (transport.AheadConn, *transport.Fault) {
+	a := &transport.Attempt{Route: *r, ConnectTimeout: time.Minute}
+	c := &aheadConnection{connection: n.acquire(to.ServerName, a), n: n, use: &tunnelUse{isAhead: true}}
+	c.release = n.sites.log.OpensAhead(r.Owner.Principal, to.ServerName)
 	if fault := n.connect(ctx, c.connection, a, c.use); fault != nil {
 		c.release()
 		return nil, fault

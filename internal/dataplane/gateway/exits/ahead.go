@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
@@ -43,12 +42,15 @@ type aheadOpener struct {
 // aheadOrder asks for one connection, for a later request that is like an earlier one.
 type aheadOrder struct {
 	request request
-	to      message.Destination
 	tier    policy.Tier
 	// tries counts the exits that have been dialled.
 	tries int
 	// failedByChance has those of them that have failed, but had not failed the time before.
 	failedByChance []*evidence.Subject
+}
+
+func (p *Page) server() transport.Server {
+	return transport.Server{Address: p.Address, ServerName: p.ServerName}
 }
 
 // mayUseAhead reports whether the first try of the request may cause and use connections that are
@@ -75,9 +77,9 @@ func beginAhead(c *chooser, tier policy.Tier, isUsable proxyTest) *Try {
 	return t
 }
 
-// Connected must be called when t has its connection to the destination, before the request is sent.
+// Connected must be called when t has its connection, before the request is sent.
 // It may open a connection for a later request.
-func (t *Try) Connected(to message.Destination, a *transport.Attempt) {
+func (t *Try) Connected(a *transport.Attempt) {
 	// An entry that leaves the queue is replaced even if it had an idle connection. In a list where
 	// some exits have one, the queue would otherwise shrink until requests wait again.
 	needsNext := a.IsFirstUse() && t.stock != nil || t.next != nil
@@ -92,7 +94,7 @@ func (t *Try) Connected(to message.Destination, a *transport.Attempt) {
 		m.ahead.queues.discard(t.next)
 	}
 	if now := m.o.Clock.Now(); m.ahead.mayOpen(t.request(), now) {
-		m.ahead.open(&aheadOrder{request: *t.request(), to: to, tier: t.exit.Proxy.Tier}, now)
+		m.ahead.open(&aheadOrder{request: *t.request(), tier: t.exit.Proxy.Tier}, now)
 	}
 }
 
@@ -163,7 +165,7 @@ func (o *aheadOpener) open(order *aheadOrder, now time.Time) {
 	isFree := e.stock != nil && p.Rotation() == nil
 	needsTest := standing.Test || standing.Trial
 	switch {
-	case isFree && !needsTest && !route.Mirrors && m.o.Opener.WantsAhead(order.to, &route):
+	case isFree && !needsTest && !route.Mirrors && m.o.Opener.WantsAhead(r.Page.server(), &route):
 		p.GiveWay()
 		// A connection that is late would not be ready in time, and only holds a part of the budget.
 		o.dial(e, t, m.evidence.Performance.Expect(&t.subject, now).Connect)
@@ -202,9 +204,11 @@ func (o *aheadOpener) dial(e *nextExit, t *Try, timeout time.Duration) {
 	o.queues.add(e)
 
 	m, route, began := o.m, t.Route(), o.m.o.Clock.Now()
+	late := m.o.Clock.AfterFunc(timeout, cancel)
 	o.connecting.Go(func() {
-		defer cancel()
-		conn, fault := m.o.Opener.OpenAhead(ctx, e.order.to, &route, timeout)
+		conn, fault := m.o.Opener.OpenAhead(ctx, e.order.request.Page.server(), &route)
+		late.Stop()
+		cancel()
 
 		m.mu.Lock()
 		defer m.mu.Unlock()

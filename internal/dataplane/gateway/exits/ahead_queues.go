@@ -35,8 +35,8 @@ type nextExit struct {
 // suits reports whether the request of c may take e, given that it may use any exit of the tier for
 // which isUsable is true.
 func (e *nextExit) suits(c *candidates, tier policy.Tier, isUsable proxyTest) bool {
-	page, to, p := &c.request.Page, &e.order.to, e.proxy
-	if e.cancel != nil || e.isTaken || p.Tier != tier || page.Address != to.Address || page.ServerName != to.ServerName {
+	p, isSameServer := e.proxy, c.request.Page.server() == e.order.request.Page.server()
+	if e.cancel != nil || e.isTaken || p.Tier != tier || !isSameServer {
 		return false
 	}
 	return c.isEligible(anyExitOf(p), forUseWithoutLease) && isUsable(p) && !c.isSecondChoice(p) && !c.isAvoided(p)

@@ -110,7 +110,7 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 
 	o.Attempt.Route = o.Exit.Route()
 	if !o.Request.IsTunnel() {
-		s.countOnceConnected(o.Request, o.Attempt, o.Exit, o.Reason)
+		s.countOnceConnected(o.Attempt, o.Exit, o.Reason)
 	}
 
 	observer, isObserved := o.Request.Client.(Observer)
@@ -189,7 +189,7 @@ func (s *Sender) mayFetch(o *Order) bool {
 
 // countOnceConnected arranges for the request to be counted right before it is written, because the
 // site may get the request even if it is cancelled afterwards.
-func (s *Sender) countOnceConnected(req *message.Request, a *transport.Attempt, exit *exits.Try, reason Reason) {
+func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reason Reason) {
 	connected := a.Connected
 	a.Connected = func() {
 		if connected != nil {
@@ -204,7 +204,7 @@ func (s *Sender) countOnceConnected(req *message.Request, a *transport.Attempt, 
 		s.sent[reason].Add(1)
 		if reason == First {
 			s.checks.earn(accountOf(exit))
-			exit.Connected(req.Destination, a)
+			exit.Connected(a)
 		}
 		// A further call counts as a retry, because the transport repeats a request that the site
 		// has not processed.

@@ -11,15 +11,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
+// longestAhead bounds connecting ahead, in case the caller's context does not end sooner.
+const longestAhead = time.Minute
+
 // Opener opens connections to sites ahead of the requests that will use them. Like Sender, it can
 // be simulated. Only an attempt whose route has TakesAhead gets such a connection.
 type Opener interface {
-	// WantsAhead reports whether a request to the destination would need a new connection on the
+	// WantsAhead reports whether a request to the server would need a new connection on the
 	// route, and whether the proxy has room for an unused one. It does not block.
-	WantsAhead(to message.Destination, r *Route) bool
-	// OpenAhead opens a tunnel and completes the gateway's own TLS handshake, within timeout. It
-	// blocks until then, and returns soon after ctx ends. It does not use r.User.
-	OpenAhead(ctx context.Context, to message.Destination, r *Route, timeout time.Duration) (AheadConn, *Fault)
+	WantsAhead(to Server, r *Route) bool
+	// OpenAhead opens a tunnel and completes the gateway's own TLS handshake. It blocks until then,
+	// and returns soon after ctx ends. It does not use r.User.
+	OpenAhead(ctx context.Context, to Server, r *Route) (AheadConn, *Fault)
+}
+
+// Server is the server of a site that is reached with TLS. Its fields are as in message.Destination.
+type Server struct{ Address, ServerName string }
+
+func (s Server) request() *message.Request {
+	to := message.Destination{Address: s.Address, Inside: message.TLSTunnel, ServerName: s.ServerName}
+	return &message.Request{Destination: to}
 }
 
 // AheadConn is a connection that was opened ahead.
@@ -29,22 +40,20 @@ type AheadConn interface {
 }
 
 // WantsAhead implements Opener.
-func (t *Transport) WantsAhead(to message.Destination, r *Route) bool {
+func (t *Transport) WantsAhead(to Server, r *Route) bool {
 	a := t.attemptAhead(to, r)
 	return t.room.allowsUnused(a) && !t.idle.hasOpen(&a.key)
 }
 
 // OpenAhead implements Opener. The connection waits among the idle ones, so that it is closed like
 // them when a proxy, a vendor's account or the --via proxy is full.
-func (t *Transport) OpenAhead(
-	ctx context.Context, to message.Destination, r *Route, timeout time.Duration,
-) (AheadConn, *Fault) {
+func (t *Transport) OpenAhead(ctx context.Context, to Server, r *Route) (AheadConn, *Fault) {
 	a, user := t.attemptAhead(to, r), &aheadUser{}
 	a.User = user
-	a.ConnectTimeout = timeout
+	a.ConnectTimeout = longestAhead
 
 	stop := context.AfterFunc(ctx, user.cut)
-	conn, err := t.connectWith(ctx, &message.Request{Destination: to}, a, true, t.ownHandshake)
+	conn, err := t.connectWith(ctx, to.request(), a, true, t.ownHandshake)
 	stop()
 	if err != nil {
 		t.o.Unused(user.takeTraffic())
@@ -57,10 +66,10 @@ func (t *Transport) OpenAhead(
 	return waiting, nil
 }
 
-// attemptAhead returns an attempt with the key that a client's request to the destination would have.
-func (t *Transport) attemptAhead(to message.Destination, r *Route) *Attempt {
+// attemptAhead returns an attempt with the key that a client's request to the server would have.
+func (t *Transport) attemptAhead(to Server, r *Route) *Attempt {
 	a := &Attempt{Route: *r, opened: socketClock.Now()}
-	a.key = keyOf(&message.Request{Destination: to}, r, true)
+	a.key = keyOf(to.request(), r, true)
 	a.key.behindVia = t.o.isBehindVia(r.Proxy)
 	return a
 }

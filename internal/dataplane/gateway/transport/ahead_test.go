@@ -12,7 +12,6 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
@@ -20,7 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-var shop = message.Destination{Host: "shop.test", Address: "shop.test:443", Inside: message.TLSTunnel, ServerName: "shop.test"}
+var shop = Server{Address: "shop.test:443", ServerName: "shop.test"}
 
 // aheadRig is a transport with a --via proxy, and a route through an entry of a list behind it.
 type aheadRig struct {
@@ -63,7 +62,7 @@ func openedAhead(t *testing.T) (aheadRig, AheadConn) {
 	t.Cleanup(site.Close)
 	r := newAheadRig(t, site.Listener)
 
-	conn, fault := r.OpenAhead(t.Context(), shop, r.route, time.Hour)
+	conn, fault := r.OpenAhead(t.Context(), shop, r.route)
 	if fault != nil {
 		t.Fatalf("connecting has failed: %+v", fault)
 	}
@@ -89,7 +88,7 @@ func TestAhead_TheHandshakesOfAUsedConnectionCountForItsRequest(t *testing.T) {
 	a.Reuse = true
 	a.TakesAhead = true
 
-	taken, err := r.acquire(t.Context(), &message.Request{Destination: shop}, a, true)
+	taken, err := r.acquire(t.Context(), shop.request(), a, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +141,7 @@ func TestAhead_AHandshakeThatHangsEndsWithItsContext(t *testing.T) {
 		close(closed)
 	}))
 
-	if _, fault := r.OpenAhead(ctx, shop, r.route, time.Hour); fault == nil || r.unused.Load() == 0 {
+	if _, fault := r.OpenAhead(ctx, shop, r.route); fault == nil || r.unused.Load() == 0 {
 		t.Errorf("the fault is %+v, and %d bytes are counted", fault, r.unused.Load())
 	}
 	<-closed
