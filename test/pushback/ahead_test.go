@@ -177,6 +177,19 @@ func TestAhead_AnExitWithAnIdleConnectionGetsNone(t *testing.T) {
 	}
 }
 
+func TestAhead_APricedExitGetsNoneAndHoldsUpNoOther(t *testing.T) {
+	s := distantList(1500, 1500)
+	s.perGB = 1
+	s.isFree = func(member string) bool { return !strings.HasSuffix(member, "0") }
+	got := crawlTunnels(t, s)
+
+	priced := got.count(func(u *tunnelUse) bool { return !s.isFree(u.address) })
+	pricedAhead := got.count(func(u *tunnelUse) bool { return !s.isFree(u.address) && u.isAhead })
+	if _, waited := got.after(25 * time.Second); priced < s.pages*9/100 || pricedAhead > 0 || waited > 0.15 {
+		t.Errorf("priced exits have %d tunnels, of which %d ahead, and %.0f%% of the pages wait", priced, pricedAhead, 100*waited)
+	}
+}
+
 // The auditor checks the bound at every moment of these crawls.
 func TestAhead_ABroadCrawlWastesFewConnections(t *testing.T) {
 	for pagesPerHost, mostWasted := range map[int]int{3: 0, 25: 1, 50: 5} {

@@ -90,6 +90,8 @@ type setup struct {
 	newLeaderAfter time.Duration
 	// perGB is the price of the traffic.
 	perGB money.Amount
+	// isFree, unless it is nil, reports whether a member is exempt from perGB.
+	isFree func(member string) bool
 	// perRequest is the price of each request through the vendor.
 	perRequest money.Amount
 	// unblocker, unless it is nil, gives that vendor its rules, its own errors and a bill.

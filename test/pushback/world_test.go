@@ -301,7 +301,9 @@ func (w *world) add(p *fleet.Proxy) {
 	p.Key = types.NamespacedName{Namespace: "ns", Name: p.UID}
 	p.Mode = v1alpha1.ModeExternal
 	p.Provisioned = true
-	p.Price.PerGB = w.perGB
+	if w.isFree == nil || !w.isFree(p.UID) {
+		p.Price.PerGB = w.perGB
+	}
 	if p.UID == vendorName {
 		p.Price.PerRequest = w.perRequest
 	}
