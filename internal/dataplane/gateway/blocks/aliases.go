@@ -42,7 +42,7 @@ const (
 	Unknown            = rules.Unknown
 )
 
-// Fetched is the Source of a Control (a URL for testing exits) that has worked for a client.
+// Fetched is the Source of a Control that has worked for a client.
 const Fetched = model.Fetched
 
 // IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.

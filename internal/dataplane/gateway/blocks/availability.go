@@ -66,11 +66,12 @@ type Availability struct {
 	Until time.Time
 	// Stated says that the site itself has named the time in Until.
 	Stated bool
-	// Test says that a request would test whether the site accepts a paused exit again, so that the
-	// event Sending must come first.
+	// Test says that the next request would test whether the site accepts a paused exit again. The
+	// caller must report the event Sending before it sends that request.
 	Test bool
-	// Trial says that a request would test whether the site still refuses the exit's blocked group,
-	// so that the event Sending must come first.
+	// Trial says that the exit's group is blocked, and that the next request through the exit would
+	// test whether the block has ended. The caller must report the event Sending before it sends
+	// that request.
 	Trial bool
 	// Unreliable says that the exit has not worked although other exits have, or that it keeps failing.
 	Unreliable bool

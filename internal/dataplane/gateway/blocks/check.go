@@ -41,7 +41,7 @@ type Check struct {
 	retests int
 }
 
-// question is what a Check (a series of control requests through one exit) finds out.
+// question is what a Check finds out.
 type question uint8
 
 const (
@@ -117,30 +117,30 @@ func newCheck(ask question, e Exit, origin Origin, control Control) *Check {
 	return &Check{Exit: e, Origin: origin, Control: control, question: ask, step: step}
 }
 
-// ThroughOtherExit returns a step of q as it is sent through another exit than that of q.
-func (q *Check) ThroughOtherExit(step Step) Step {
-	if q.Control.OwnExit {
+// ThroughOtherExit returns a step of c as it is sent through another exit than that of c.
+func (c *Check) ThroughOtherExit(step Step) Step {
+	if c.Control.OwnExit {
 		step.Path = controls.FrontPage().Path
 		step.Had = 0
 	}
 	return step
 }
 
-// sign returns the kind of rejection that q asks about. x is the record of its exit.
-func (q *Check) sign(x *exit) site.Sign {
-	if len(q.waiting) > 0 {
-		return q.waiting[0].Sign
+// sign returns the kind of rejection that c asks about. x is the record of its exit.
+func (c *Check) sign(x *exit) site.Sign {
+	if len(c.waiting) > 0 {
+		return c.waiting[0].Sign
 	}
 	return x.rejectionRun.sign
 }
 
-// isForSameKindOfFile reports whether requests wait for q, and all are for files like the one that
+// isForSameKindOfFile reports whether requests wait for c, and all are for files like the one that
 // its control request fetches. A refusal does not say what its page would have been, so only the
 // URL can show that.
-func (q *Check) isForSameKindOfFile() bool {
-	kind := extensionOf(q.Control.Path)
+func (c *Check) isForSameKindOfFile() bool {
+	kind := extensionOf(c.Control.Path)
 	isOtherKind := func(r *RejectedTry) bool { return extensionOf(r.Path) != kind }
-	return len(q.waiting) > 0 && kind != "" && kind != ".php" && !slices.ContainsFunc(q.waiting, isOtherKind)
+	return len(c.waiting) > 0 && kind != "" && kind != ".php" && !slices.ContainsFunc(c.waiting, isOtherKind)
 }
 
 func extensionOf(url string) string {

@@ -12,46 +12,46 @@ import (
 
 // controlled takes the result of a control request.
 func (o *observation) controlled(c *ControlResult) {
-	s, q, x := o.site, c.Check, o.exit(c.Exit)
-	if q.step.Kind == Urgent && !c.Sent.IsZero() { // The event Sending has counted any other.
+	s, check, x := o.site, c.Check, o.exit(c.Exit)
+	if check.step.Kind == Urgent && !c.Sent.IsZero() { // The event Sending has counted any other.
 		s.history.suspectedOutage.tests.count(o.now)
 	}
 
-	usedFrontPage := c.Exit.ID != q.Exit.ID && q.Control.OwnExit // See Check.ThroughOtherExit.
+	usedFrontPage := c.Exit.ID != check.Exit.ID && check.Control.OwnExit // See Check.ThroughOtherExit.
 	if c.Normal() && !usedFrontPage {
-		s.controls.Worked(q.Origin.Audience, q.Control, q.step.Random, o.now)
+		s.controls.Worked(check.Origin.Audience, check.Control, check.step.Random, o.now)
 	}
 
 	switch {
-	case c.Exit.ID != q.Exit.ID:
-		q.step.Elsewhere = false
+	case c.Exit.ID != check.Exit.ID:
+		check.step.Elsewhere = false
 		if c.Normal() {
-			o.accept(x, exitEvent{kind: requestServed, sent: c.Sent, now: o.now}, q.Origin, c.Static)
+			o.accept(x, exitEvent{kind: requestServed, sent: c.Sent, now: o.now}, check.Origin, c.Static)
 		}
-	case q.question == isPageUsable, q.question == isFrontPageUsable:
-		o.precautionEnded(q, c)
-	case q.question == whySilent:
-		o.silenceChecked(x, q, c)
-	case x.check != q: // The exit was unbanned, or the site forgotten.
-		o.conclude(x, q, rules.Obsolete, c)
+	case check.question == isPageUsable, check.question == isFrontPageUsable:
+		o.precautionEnded(check, c)
+	case check.question == whySilent:
+		o.silenceChecked(x, check, c)
+	case x.check != check: // The exit was unbanned, or the site forgotten.
+		o.conclude(x, check, rules.Obsolete, c)
 	case x.phase == banned && !s.liftsBan(x, c):
-		o.scheduleTests(x, q, false)
+		o.scheduleTests(x, check, false)
 	default:
-		o.answered(x, q, c)
+		o.answered(x, check, c)
 	}
 }
 
 // precautionEnded takes the result of a request that was sent only to see whether its URL could
 // test an exit later.
-func (o *observation) precautionEnded(q *Check, c *ControlResult) {
-	q.step = Step{}
+func (o *observation) precautionEnded(check *Check, c *ControlResult) {
+	check.step = Step{}
 
-	if q.question == isFrontPageUsable && c.Sent.IsZero() {
-		o.site.controls.MissedFrontPage(q.Origin.Audience, o.now)
+	if check.question == isFrontPageUsable && c.Sent.IsZero() {
+		o.site.controls.MissedFrontPage(check.Origin.Audience, o.now)
 	}
-	if q.question == isPageUsable && c.Normal() && c.Grade == site.Served {
-		page := Control{Path: q.Control.Path, Static: c.Static, Large: c.Large, Had: c.Has}
-		o.site.controls.Learn(q.Origin, q.Exit, page, o.now)
+	if check.question == isPageUsable && c.Normal() && c.Grade == site.Served {
+		page := Control{Path: check.Control.Path, Static: c.Static, Large: c.Large, Had: c.Has}
+		o.site.controls.Learn(check.Origin, check.Exit, page, o.now)
 	}
 }
 
@@ -64,26 +64,26 @@ func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
 
 // silenceChecked handles the control request that was sent because a request through x got no
 // response. It blames x if the control request cannot reach a site that has worked before.
-func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
+func (o *observation) silenceChecked(x *exit, check *Check, c *ControlResult) {
 	h := &o.site.history
-	q.step.Kind = Stop
+	check.step.Kind = Stop
 
 	// A request that tests a paused exit shows nothing if a second try overtakes it, so this
 	// control request takes its place.
 	endsTest := x.phase == paused && x.check == nil && !c.Sent.Before(x.until)
 	isJudgedOtherwise := x.phase >= confirming && !endsTest
 	isUnreachable := !c.Sent.IsZero() && c.Outcome == site.Unreachable
-	if !isUnreachable || h.first.IsZero() || isJudgedOtherwise || q.Origin.NoLearning {
+	if !isUnreachable || h.first.IsZero() || isJudgedOtherwise || check.Origin.NoLearning {
 		return
 	}
 
 	h.suspectedOutage.since = cmp.Or(h.suspectedOutage.since, o.now)
-	q.trusted = true
-	since := q.silentSince
+	check.trusted = true
+	since := check.silentSince
 	if x.meter.latest.After(since) || x.meter.warnedAt.After(since) {
 		since = o.now // The site has responded meanwhile, so the silence had another cause.
 	}
-	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: since, check: q}, checkEnd{})
+	o.confirm(x, check, exitEvent{sign: site.Timeout, sent: since, check: check}, checkEnd{})
 }
 
 // shortestGuestPause is how long an exit gets no control request after the site has limited
@@ -92,25 +92,25 @@ const shortestGuestPause = 10 * time.Second
 
 // answered asks rules.Control what the control request c shows about the rejections of x, and
 // records that. The check then sends another control request, or ends.
-func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
+func (o *observation) answered(x *exit, check *Check, c *ControlResult) {
 	if x.episode == nil {
 		x.episode = &episode{exit: x, began: x.rejectionRun.since}
 	}
 
-	o.traceControl(q, c)
-	answer := ask(o.moment, rules.Control, o.responseView(x, q, c), o.subjectOf(x, q)).Then
+	o.traceControl(check, c)
+	answer := ask(o.moment, rules.Control, o.responseView(x, check, c), o.subjectOf(x, check)).Then
 
 	switch answer {
 	case rules.AskAgain:
-		o.countRejectedControl(x, q, c)
+		o.countRejectedControl(x, check, c)
 		return
 	case rules.AskAsFetched:
-		o.countRejectedControl(x, q, c)
-		q.step.Random = false
-		q.step.Kind = Urgent
+		o.countRejectedControl(x, check, c)
+		check.step.Random = false
+		check.step.Kind = Urgent
 		return
 	case rules.ExitRejected:
-		o.countRejectedControl(x, q, c)
+		o.countRejectedControl(x, check, c)
 	case rules.GuestsAreLimited:
 		x.guestQuotaEnds = o.now.Add(min(max(c.RetryAfter, shortestGuestPause), model.LongestEnd))
 	case rules.FrontPageWorks, rules.FileWorks:
@@ -119,20 +119,20 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		o.group(x.Group).frontPageRefused = true
 		x.episode.rejections++
 	case rules.NoAnswer:
-		q.erred = c.Outcome == site.Failed && q.Control.Source > model.FrontPage
+		check.erred = c.Outcome == site.Failed && check.Control.Source > model.FrontPage
 	case rules.ExitWorks, rules.MayBeCached, rules.Obsolete, rules.Separated:
 	}
 
 	wasUseless := answer == rules.NoAnswer || answer == rules.FrontPageRefused
-	if wasUseless && o.turnToLastChoice(x, q) {
+	if wasUseless && o.turnToLastChoice(x, check) {
 		return
 	}
-	o.conclude(x, q, answer, c)
+	o.conclude(x, check, answer, c)
 }
 
 // countRejectedControl adds the rejected control request c to the evidence against the exit x.
-func (o *observation) countRejectedControl(x *exit, q *Check, c *ControlResult) {
-	q.rejected++
+func (o *observation) countRejectedControl(x *exit, check *Check, c *ControlResult) {
+	check.rejected++
 	x.episode.add(c.Sign, c.RetryAfter, o.now)
 	x.episode.prove(c.Sign)
 	x.awaitNextControl()
@@ -144,24 +144,24 @@ func (o *observation) countRejectedControl(x *exit, q *Check, c *ControlResult) 
 		o.learn(meansChance, c.Sign)
 		o.site.history.falseRejections.AddRejections(1)
 	}
-	if q.Control.Static && c.Outcome == site.Refused {
+	if check.Control.Static && c.Outcome == site.Refused {
 		o.site.guardsStatic = true
 	}
 }
 
-// turnToLastChoice reports whether the check q sends its next control request for a page whose link
+// turnToLastChoice reports whether the check sends its next control request for a page whose link
 // may work only once, after the front page has not shown whether the exit causes a run of
 // rejections. Otherwise the run would pause the exit, although its URLs may all be forbidden.
-func (o *observation) turnToLastChoice(x *exit, q *Check) bool {
-	if !q.lacksControl || q.Control.Source != model.FrontPage || x.episode.urls.Len() < model.RejectionsToBan {
+func (o *observation) turnToLastChoice(x *exit, check *Check) bool {
+	if !check.lacksControl || check.Control.Source != model.FrontPage || x.episode.urls.Len() < model.RejectionsToBan {
 		return false
 	}
-	last := o.site.controls.LastChoice(q.Origin, q.Exit, o.now)
+	last := o.site.controls.LastChoice(check.Origin, check.Exit, o.now)
 	if last.Source == model.None {
 		return false
 	}
 
-	q.Control = last
-	q.step.Path = last.Path
+	check.Control = last
+	check.step.Path = last.Path
 	return true
 }

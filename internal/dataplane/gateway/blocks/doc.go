@@ -28,7 +28,8 @@
 // # Words
 //
 //   - A sign is the form of a rejection, such as 403, a challenge or a timeout (package site).
-//   - A control is a request of the gateway's own, for a URL that is expected to work.
+//   - A control, or control request, is a request that the gateway itself sends for a URL that is
+//     expected to work. It shows whether the exit or the rejected URL has caused a rejection.
 //   - A check is a series of controls through one exit.
 //   - A test is a request or a control that shows whether an exit must still be held back.
 //   - A trial shows whether another address helps. It is a request through a blocked group, or the

@@ -68,70 +68,70 @@ type episode struct {
 }
 
 // add takes a rejection.
-func (i *episode) add(sign site.Sign, retryAfter time.Duration, now time.Time) {
-	i.rejections++
-	i.inARow++
-	if i.proven == 0 || sign == i.sign {
-		i.last = now
+func (ep *episode) add(sign site.Sign, retryAfter time.Duration, now time.Time) {
+	ep.rejections++
+	ep.inARow++
+	if ep.proven == 0 || sign == ep.sign {
+		ep.last = now
 	}
 	if retryAfter > 0 {
-		i.end = now.Add(retryAfter)
+		ep.end = now.Add(retryAfter)
 	}
 }
 
 // addPage notes a normal response to a request that was under way when the exit was rejected.
 // Rejections arrive sooner than pages, so scattered rejections look like a run until then.
-func (i *episode) addPage(sent time.Time) {
-	i.unserved = false
-	if sent.After(i.began) {
-		i.inARow = 0
+func (ep *episode) addPage(sent time.Time) {
+	ep.unserved = false
+	if sent.After(ep.began) {
+		ep.inARow = 0
 	}
 }
 
 // prove notes that the URL of a rejection of that kind works.
-func (i *episode) prove(sign site.Sign) {
-	if i.proven == 0 {
-		i.sign = sign
+func (ep *episode) prove(sign site.Sign) {
+	if ep.proven == 0 {
+		ep.sign = sign
 	}
-	if sign == i.sign && i.proven < model.FrequentAtSite {
-		i.proven++
+	if sign == ep.sign && ep.proven < model.FrequentAtSite {
+		ep.proven++
 	}
 }
 
-// isProven reports whether the exit has been rejected for a URL that works. i can be nil.
-func (i *episode) isProven() bool { return i != nil && i.proven > 0 }
+// isProven reports whether the exit has been rejected for a URL that works. ep can be nil.
+func (ep *episode) isProven() bool { return ep != nil && ep.proven > 0 }
 
-// showsSomething reports whether a rate may be learned from i: its exit works again, and it has
+// showsSomething reports whether a rate may be learned from ep: its exit works again, and it has
 // rejections of working URLs that have not been counted yet.
-func (i *episode) showsSomething() bool {
-	return !i.used && !i.isExcused() && i.proven != i.marked && !i.reopened.IsZero()
+func (ep *episode) showsSomething() bool {
+	return !ep.used && !ep.isExcused() && ep.proven != ep.marked && !ep.reopened.IsZero()
 }
 
 // statedClosure returns for how long the site has said that the exit is closed, given that it worked
 // again at the time reopened. It is 0 if the site has stated no end, or a false one.
-func (i *episode) statedClosure(reopened time.Time) time.Duration {
-	if !i.end.After(i.began) || i.end.After(reopened) {
+func (ep *episode) statedClosure(reopened time.Time) time.Duration {
+	if !ep.end.After(ep.began) || ep.end.After(reopened) {
 		return 0
 	}
-	return i.end.Sub(i.began)
+	return ep.end.Sub(ep.began)
 }
 
-// limit describes i as a limit that the site has applied after it had accepted those pages.
-func (i *episode) limit(accepted model.PageRun) gatewayapi.Limit {
+// limit describes ep as a limit that the site has applied after it had accepted those pages.
+func (ep *episode) limit(accepted model.PageRun) gatewayapi.Limit {
 	// The exit may have been tried again long after the site had reopened.
-	rejectedFor := max(i.last.Sub(i.began), model.ShortestPause)
-	closed := min(i.reopened.Sub(i.began), 3*rejectedFor)
+	rejectedFor := max(ep.last.Sub(ep.began), model.ShortestPause)
+	closed := min(ep.reopened.Sub(ep.began), 3*rejectedFor)
 
 	l := gatewayapi.Limit{
 		Accepted: max(accepted.Count, 1),
-		Span:     gatewayapi.MillisOf(max(i.began.Sub(cmp.Or(accepted.Since, i.began)), 0)),
-		Rejected: i.proven,
-		Rate:     i.rate,
-		Lagging:  i.lagging,
+		Span:     gatewayapi.MillisOf(max(ep.began.Sub(cmp.Or(accepted.Since, ep.began)), 0)),
+		Rejected: ep.proven,
+		Rate:     ep.rate,
+		Lagging:  ep.lagging,
 		Pause:    gatewayapi.MillisOf(rejectedFor),
 		Closed:   gatewayapi.MillisOf(max(closed, 0)),
 	}
-	if stated := i.statedClosure(i.reopened); stated > 0 {
+	if stated := ep.statedClosure(ep.reopened); stated > 0 {
 		closed = stated
 		l.Pause = gatewayapi.MillisOf(closed)
 		l.Announced = true

@@ -15,9 +15,10 @@ func (x *exitState) noteServed(isStatic bool) {
 }
 
 // awaitControl keeps requests away from an exit in the phase confirming until the control requests
-// of q have ended, with or without an answer. Requests come back earlier if reopens is not zero.
-func (x *exitState) awaitControl(q *Check, reopens time.Time) {
-	x.check = q
+// of the check have ended, with or without an answer. Requests come back earlier if reopens is not
+// zero.
+func (x *exitState) awaitControl(check *Check, reopens time.Time) {
+	x.check = check
 	x.until = reopens
 }
 
@@ -29,9 +30,9 @@ func (x *exitState) awaitNextControl() {
 	}
 }
 
-// leaveTestToCheck has a control request of q, and not a client's request, test whether a held-back
-// exit works again.
-func (x *exitState) leaveTestToCheck(q *Check) { x.check = q }
+// leaveTestToCheck has a control request of the check, and not a client's request, test whether a
+// held-back exit works again.
+func (x *exitState) leaveTestToCheck(check *Check) { x.check = check }
 
 // leaveTestToRequest makes the next client request test whether a held-back exit works again.
 func (x *exitState) leaveTestToRequest() { x.check = nil }

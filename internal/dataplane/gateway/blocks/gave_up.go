@@ -10,8 +10,8 @@ func (o *observation) gaveUp(rejections []*RejectedTry) {
 	}
 
 	s.urls.GaveUp(last.url(), last.Sign, last.BlamesRequest && len(rejections) > 1)
-	if i := last.episode; last.LacksControl() && !last.BlamesRequest && i != nil && i.reopened.IsZero() {
-		i.gaveUp = last.Sign // The exit may still turn out to have caused the rejection.
+	if ep := last.episode; last.LacksControl() && !last.BlamesRequest && ep != nil && ep.reopened.IsZero() {
+		ep.gaveUp = last.Sign // The exit may still turn out to have caused the rejection.
 	} else {
 		o.learn(meansBadURL, last.Sign)
 	}

@@ -38,18 +38,18 @@ func (m *maintenance) addOutage(outage period, sign site.Sign) bool {
 }
 
 // addLimit takes an episode that has shown a limit.
-func (m *maintenance) addLimit(i *episode) {
+func (m *maintenance) addLimit(ep *episode) {
 	m.closedAt = time.Time{}
-	if i.reopened.Sub(i.began) >= pace.LongClosure {
-		m.closedAt = i.reopened
-		m.closedWith = i.sign
+	if ep.reopened.Sub(ep.began) >= pace.LongClosure {
+		m.closedAt = ep.reopened
+		m.closedWith = ep.sign
 	}
 }
 
-// overlaps reports whether the exit of i was closed during the last maintenance. The length of i
+// overlaps reports whether the exit of ep was closed during the last maintenance. The length of ep
 // then says nothing, even if a limit has begun it.
-func (m *maintenance) overlaps(i *episode) bool {
-	return i.began.Before(m.last.ended) && i.reopened.After(m.last.began)
+func (m *maintenance) overlaps(ep *episode) bool {
+	return ep.began.Before(m.last.ended) && ep.reopened.After(m.last.began)
 }
 
 // isAimedAtClient reports whether the site has chosen to reject the client, as opposed to failing.

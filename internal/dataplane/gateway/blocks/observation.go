@@ -64,9 +64,9 @@ func (o *observation) take(event Event) {
 			o.abandoned(e.Rejections)
 		}
 	case Silence:
-		q := newCheck(whySilent, e.Exit, e.Origin, s.controls.Find(e.Origin, e.Exit, o.now))
-		q.silentSince = e.Sent
-		o.emit(SendControls{q})
+		check := newCheck(whySilent, e.Exit, e.Origin, s.controls.Find(e.Origin, e.Exit, o.now))
+		check.silentSince = e.Sent
+		o.emit(SendControls{check})
 	case ControlResult:
 		o.controlled(&e)
 	case TestSkipped:

@@ -219,10 +219,10 @@ func TestSilenceDoesNotCountFromBeforeTheLastResponse(t *testing.T) {
 	s := newScene(site.Timeout)
 	e := Exit{ID: "a", Replaceable: true}
 	s.exit.meter.warnedAt = at(40)
-	q := newCheck(whySilent, e, Origin{}, controls.FrontPage())
-	q.silentSince = epoch
+	check := newCheck(whySilent, e, Origin{}, controls.FrontPage())
+	check.silentSince = epoch
 	s.site.groups[""] = &group{served: at(70)}
-	s.site.Observe(ControlResult{Check: q, Exit: e, Summary: site.Summary{Sign: site.Timeout}, Sent: at(10)}, at(80))
+	s.site.Observe(ControlResult{Check: check, Exit: e, Summary: site.Summary{Sign: site.Timeout}, Sent: at(10)}, at(80))
 	if s.exit.phase != paused {
 		t.Errorf("the exit is in phase %d, want a pause", s.exit.phase)
 	}

@@ -53,23 +53,23 @@ func (q *quotaShare) pagesBeside(other quotaShare) int {
 	return max(q.pages, q.lastPages)
 }
 
-// endPeriod follows the episode i, which has lasted until a stated end, and reports whether its exit
-// has lagged in the period that ends with it.
-func (s *Site) endPeriod(i *episode) (lagged bool) {
-	q := &i.exit.meter.share
+// endPeriod follows the episode ep, which has lasted until a stated end, and reports whether its
+// exit has lagged in the period that ends with it.
+func (s *Site) endPeriod(ep *episode) (lagged bool) {
+	q := &ep.exit.meter.share
 	ended := *q
 	*q = quotaShare{lastPages: ended.pages, wait: ended.wait}
 
 	others, inTheirPeriods := 0, 0
 	for _, x := range s.exitsSince(ended.since) {
-		if x != i.exit {
+		if x != ep.exit {
 			others++
 			inTheirPeriods += x.meter.share.pagesBeside(ended)
 		}
 	}
 
 	// An exit that is closed together with the others is only slower, or has joined later.
-	othersWentOn := s.rates.served-i.servedBefore >= model.Several*others
+	othersWentOn := s.rates.served-ep.servedBefore >= model.Several*others
 	if ended.pages == 0 || others == 0 || !othersWentOn {
 		return false
 	}
@@ -82,6 +82,6 @@ func (s *Site) endPeriod(i *episode) (lagged bool) {
 		return false
 	}
 
-	q.lagsUntil = i.reopened.Add(laggingPeriods * i.reopened.Sub(ended.since))
+	q.lagsUntil = ep.reopened.Add(laggingPeriods * ep.reopened.Sub(ended.since))
 	return true
 }

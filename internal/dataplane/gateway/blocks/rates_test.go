@@ -17,23 +17,23 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		}
 	}
 	outageAt := func(began, ended float64) func(scene, *episode) {
-		return func(s scene, i *episode) {
-			outages(1)(s, i)
+		return func(s scene, ep *episode) {
+			outages(1)(s, ep)
 			s.site.history.outage = period{at(began), at(ended)}
 		}
 	}
 
 	knownLimit := func(recent model.Window, paced func(scene, *episode)) func(scene, *episode) {
-		return func(s scene, i *episode) {
-			s.learn(meansLimit, i.sign)
+		return func(s scene, ep *episode) {
+			s.learn(meansLimit, ep.sign)
 			s.site.rates.recent = recent
-			paced(s, i)
+			paced(s, ep)
 		}
 	}
 
 	exitIsPaced := func(s scene, _ *episode) { s.exit.meter.limitedAt = at(-30) }
-	allArePaced := func(s scene, i *episode) { s.learn(limitsMostExits, i.sign) }
-	together := func(_ scene, i *episode) { i.together = true }
+	allArePaced := func(s scene, ep *episode) { s.learn(limitsMostExits, ep.sign) }
+	together := func(_ scene, ep *episode) { ep.together = true }
 	unchanged := func(scene, *episode) {}
 	for _, c := range []struct {
 		name   string
@@ -47,13 +47,13 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"but not if its URL never works", tooManyTill, 0, unchanged, "none"},
 		{
 			"one rejection lowers a known rate", tooMany, 1,
-			func(s scene, i *episode) { s.learn(meansLimit, i.sign) }, "isolated",
+			func(s scene, ep *episode) { s.learn(meansLimit, ep.sign) }, "isolated",
 		},
 		{"three in a row", forbidden, 3, unchanged, "exit"},
-		{"but not with a page between them", forbidden, 3, func(_ scene, i *episode) { i.addPage(at(0.5)) }, "none"},
+		{"but not with a page between them", forbidden, 3, func(_ scene, ep *episode) { ep.addPage(at(0.5)) }, "none"},
 		{
 			"a page that was sent with the first does not end the run", forbidden,
-			3, func(_ scene, i *episode) { i.addPage(epoch) }, "exit",
+			3, func(_ scene, ep *episode) { ep.addPage(epoch) }, "exit",
 		},
 		{"errors come in clusters", badGateway, 4, unchanged, "none"},
 		{"but not in such long ones", badGateway, 5, unchanged, "exit"},
@@ -63,26 +63,26 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		},
 		{
 			"frequent ones at all exits", unavailable, 1,
-			func(s scene, i *episode) { s.site.rates = rates{recent: 0x7f, sign: i.sign} }, "site",
+			func(s scene, ep *episode) { s.site.rates = rates{recent: 0x7f, sign: ep.sign} }, "site",
 		},
-		{"the exit is still rejected", tooMany, 3, func(_ scene, i *episode) { i.reopened = time.Time{} }, "none"},
-		{"it was tested too late", tooMany, 3, func(_ scene, i *episode) { i.reopened = at(60) }, "none"},
-		{"it had never been served", tooMany, 3, func(_ scene, i *episode) { i.unserved = true }, "none"},
+		{"the exit is still rejected", tooMany, 3, func(_ scene, ep *episode) { ep.reopened = time.Time{} }, "none"},
+		{"it was tested too late", tooMany, 3, func(_ scene, ep *episode) { ep.reopened = at(60) }, "none"},
+		{"it had never been served", tooMany, 3, func(_ scene, ep *episode) { ep.unserved = true }, "none"},
 		{"nor had any other", tooMany, 3, func(s scene, _ *episode) { s.site.history.first = at(1) }, "none"},
 		{"one outage may be a restart", unavailable, 3, outages(1), "none"},
 		{"a second is a limit", unavailable, 3, outages(2), "site"},
 		{"so is one with 429", tooMany, 1, outages(1), "site"},
-		{"even if many pages have followed it", tooMany, 3, func(s scene, i *episode) {
-			outages(1)(s, i)
+		{"even if many pages have followed it", tooMany, 3, func(s scene, ep *episode) {
+			outages(1)(s, ep)
 			s.site.rates.served = 100
 		}, "site"},
-		{"an outage is measured only once", tooMany, 3, func(s scene, i *episode) {
-			outages(1)(s, i)
+		{"an outage is measured only once", tooMany, 3, func(s scene, ep *episode) {
+			outages(1)(s, ep)
 			s.site.rates.run = model.PageRun{Since: at(2), AfterLimit: true}
 		}, "none"},
 		{
 			"no firewall is that strict", site.NoConnection, 3,
-			func(_ scene, i *episode) { i.accepted.Count = 2 }, "none",
+			func(_ scene, ep *episode) { ep.accepted.Count = 2 }, "none",
 		},
 		{"a firewall that limits connections", site.NoConnection, 3, unchanged, "exit"},
 		{
@@ -97,16 +97,16 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"a limit after a restart", unavailable, 3, outageAt(-50, -40), "exit"},
 		{"a limit whose URL is repeated only after a restart", unavailable, 3, outageAt(10, 20), "exit"},
 		{"no restart causes 403", forbidden, 3, outages(1), "site"},
-		{"a site that has outages at any rate has another", unavailable, 3, func(s scene, i *episode) {
-			outages(2)(s, i)
-			s.learn(meansOutage, i.sign)
+		{"a site that has outages at any rate has another", unavailable, 3, func(s scene, ep *episode) {
+			outages(2)(s, ep)
+			s.learn(meansOutage, ep.sign)
 		}, "none"},
 		{
 			"it limits one exit in between", unavailable, 3,
-			func(s scene, i *episode) { s.learn(meansOutage, i.sign) }, "exit",
+			func(s scene, ep *episode) { s.learn(meansOutage, ep.sign) }, "exit",
 		},
-		{"the only exit is closed out", tooMany, 3, func(s scene, i *episode) {
-			outages(1)(s, i)
+		{"the only exit is closed out", tooMany, 3, func(s scene, ep *episode) {
+			outages(1)(s, ep)
 			delete(s.site.exits, "b")
 		}, "exit"},
 		{
@@ -119,14 +119,14 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"each gets one 503", unavailable, 1, together, "none"},
 		{
 			"two stray errors", unavailable, 1,
-			func(s scene, i *episode) { s.site.rates = rates{recent: 1, sign: i.sign} }, "none",
+			func(s scene, ep *episode) { s.site.rates = rates{recent: 1, sign: ep.sign} }, "none",
 		},
 		{
 			"one error after many of another kind", unavailable, 1,
 			func(s scene, _ *episode) { s.site.rates = rates{recent: 0x7f, sign: tooMany} }, "none",
 		},
-		{"its URL works only after many pages of other exits", unavailable, 1, func(s scene, i *episode) {
-			s.site.rates = rates{recent: 0x7f, sign: i.sign, served: 100}
+		{"its URL works only after many pages of other exits", unavailable, 1, func(s scene, ep *episode) {
+			s.site.rates = rates{recent: 0x7f, sign: ep.sign, served: 100}
 		}, "none"},
 
 		{"a stray rejection of a paced exit", tooMany, 1, knownLimit(0, exitIsPaced), "isolated"},
@@ -135,7 +135,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"the same at an exit without a rate", tooMany, 1, knownLimit(0b11, unchanged), "isolated"},
 		{
 			"a second URL of one incident works", tooMany, 2,
-			knownLimit(0, func(_ scene, i *episode) { i.marked = 1 }), "none",
+			knownLimit(0, func(_ scene, ep *episode) { ep.marked = 1 }), "none",
 		},
 		{
 			"the proxy has failed its probes since", unavailable, 3,
@@ -143,18 +143,18 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		},
 		{
 			"a further URL works after the limit was learned", tooMany, 4,
-			func(_ scene, i *episode) { i.used = true }, "none",
+			func(_ scene, ep *episode) { ep.used = true }, "none",
 		},
 	} {
 		s := newScene(c.sign)
-		i := &episode{
+		ep := &episode{
 			exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2),
 			proven: c.proven, inARow: c.proven, accepted: model.PageRun{Count: 30, Since: at(-10)},
 		}
-		c.change(s, i)
+		c.change(s, ep)
 
-		got, isComplete := "none", i.showsSomething()
-		switch limit, found := (limitFinder{s.moment}).limitIn(i); {
+		got, isComplete := "none", ep.showsSomething()
+		switch limit, found := (limitFinder{s.moment}).limitIn(ep); {
 		case !isComplete, !found:
 		case limit.Isolated:
 			got = "isolated"
@@ -194,11 +194,11 @@ func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *test
 			s.site.exits[id] = &exit{exitState: state, seen: s.now}
 		}
 
-		i := &episode{
+		ep := &episode{
 			exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2),
 			proven: rejectionsToLimit, inARow: rejectionsToLimit,
 		}
-		limit, found := limitFinder{s.moment}.limitIn(i)
+		limit, found := limitFinder{s.moment}.limitIn(ep)
 		if coversAll := limit.Exit == ""; !found || coversAll != c.wantCoversAll {
 			t.Errorf("%s: found a limit: %t, for the exit %q; want it for all: %t",
 				name, found, limit.Exit, c.wantCoversAll)

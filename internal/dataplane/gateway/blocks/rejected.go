@@ -174,9 +174,9 @@ func (m moment) controlFor(r *RejectedTry) Control {
 
 // beginCheck begins the control requests that show whether the exit x has caused the rejection r.
 func (o *observation) beginCheck(x *exit, r *RejectedTry) {
-	q := o.checkFor(x, r)
+	check := o.checkFor(x, r)
 	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
-	if isUnexplained && q.Control.Source == model.FrontPage && o.site.controls.HasOnlyUnfitPages() {
+	if isUnexplained && check.Control.Source == model.FrontPage && o.site.controls.HasOnlyUnfitPages() {
 		o.note(gatewayapi.NoControl, r.Sign)
 	}
 
@@ -186,34 +186,33 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	if o.knows(meansBadURL, r.Sign) && !r.Sign.Final {
 		reopens = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
 	}
-	x.awaitControl(q, reopens)
+	x.awaitControl(check, reopens)
 
-	skipped := ask(o.moment, rules.SkipControl, o.newCheckView(x, q, r), r.Subject())
+	skipped := ask(o.moment, rules.SkipControl, o.newCheckView(x, check, r), r.Subject())
 	if !skipped.Matched() {
-		o.emit(SendControls{q})
+		o.emit(SendControls{check})
 		return
 	}
 	if skipped.Then == rules.NoAnswer {
-		q.Control = Control{}
+		check.Control = Control{}
 	}
-	o.conclude(x, q, skipped.Then, nil)
+	o.conclude(x, check, skipped.Then, nil)
 }
 
-// checkFor returns a new check (a series of control requests) of the exit x, for which the
-// rejection r waits.
+// checkFor returns a new check of the exit x, for which the rejection r waits.
 func (m moment) checkFor(x *exit, r *RejectedTry) *Check {
-	q := newCheck(whyRejected, r.Exit, r.Origin, m.controlFor(r))
-	q.waiting = []*RejectedTry{r}
-	q.step.Full = r.Sign.Final
+	check := newCheck(whyRejected, r.Exit, r.Origin, m.controlFor(r))
+	check.waiting = []*RejectedTry{r}
+	check.step.Full = r.Sign.Final
 
-	usesFrontPage := q.Control.Source == model.FrontPage
+	usesFrontPage := check.Control.Source == model.FrontPage
 	servesSuchRequests := x.hasWorked(m.site.guardsStatic) || m.site.controls.HasOnlyUnfitPages()
-	q.lacksControl = usesFrontPage && r.LacksControl() && servesSuchRequests
+	check.lacksControl = usesFrontPage && r.LacksControl() && servesSuchRequests
 
 	// A limit that has covered the front page is over once that page works. A URL that always gets 429
 	// would otherwise keep the exit paused.
-	q.trusted = usesFrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
-	return q
+	check.trusted = usesFrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
+	return check
 }
 
 // servedElsewhere asks rules.Recheck about the exit that has rejected the request.
@@ -232,11 +231,11 @@ func (o *observation) servedElsewhere(e ServedElsewhere) {
 		return
 	}
 
-	q := newCheck(whyServedElsewhere, r.Exit, r.Origin, e.Control)
+	check := newCheck(whyServedElsewhere, r.Exit, r.Origin, e.Control)
 	if recheck.Then == rules.BlameExit {
-		o.confirm(x, q, exitEvent{sign: x.rejectionRun.sign, sent: o.now}, checkEnd{})
+		o.confirm(x, check, exitEvent{sign: x.rejectionRun.sign, sent: o.now}, checkEnd{})
 		return
 	}
-	o.move(x, exitEvent{kind: urlWorksElsewhere, check: q})
-	o.emit(SendControls{q})
+	o.move(x, exitEvent{kind: urlWorksElsewhere, check: check})
+	o.emit(SendControls{check})
 }

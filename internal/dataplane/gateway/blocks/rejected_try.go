@@ -86,7 +86,7 @@ func (r *RejectedTry) isSuspect() bool {
 func (r *RejectedTry) repeatedDoubts() (n int) {
 	next := r
 	for _, earlier := range slices.Backward(r.Earlier) {
-		if i := earlier.episode; i != nil && i == next.episode && !i.unserved && earlier.doubtful() {
+		if ep := earlier.episode; ep != nil && ep == next.episode && !ep.unserved && earlier.doubtful() {
 			n++
 		}
 		next = earlier

@@ -168,10 +168,10 @@ func (s *Site) MayBlameURL(r *RejectedTry, now time.Time) bool {
 	return s != nil && s.facts[factKey{meansBadURL, r.Sign, r.Origin.Principal}].After(now)
 }
 
-// NextStep says which control request q needs next.
-func (s *Site) NextStep(q *Check, now time.Time) Step {
-	step := q.step
-	if s != nil && s.exits[q.Exit.ID] != nil && q.sign(s.exits[q.Exit.ID]).NeedsGET {
+// NextStep says which control request the check needs next.
+func (s *Site) NextStep(check *Check, now time.Time) Step {
+	step := check.step
+	if s != nil && s.exits[check.Exit.ID] != nil && check.sign(s.exits[check.Exit.ID]).NeedsGET {
 		step.Full = true
 	}
 	if s != nil && s.history.suspectedOutage.tests.haveBegun() { // A HEAD would fail, and be followed by a GET.
@@ -181,11 +181,11 @@ func (s *Site) NextStep(q *Check, now time.Time) Step {
 		return step
 	}
 
-	if s == nil || s.exits[q.Exit.ID] == nil || s.exits[q.Exit.ID].check != q {
+	if s == nil || s.exits[check.Exit.ID] == nil || s.exits[check.Exit.ID].check != check {
 		return Step{}
 	}
-	if x, g := s.records(q.Exit); x.phase == paused {
-		step.At = s.resume(x, g, q.Exit, now)
+	if x, g := s.records(check.Exit); x.phase == paused {
+		step.At = s.resume(x, g, check.Exit, now)
 		step.Elsewhere = step.Elsewhere && !s.history.servedBetween(x.rejectionRun.since, now)
 	}
 	return step

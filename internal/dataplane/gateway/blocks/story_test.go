@@ -425,13 +425,13 @@ func (s *story) sendControls() { s.wait(0) }
 func (s *story) wait(d time.Duration) {
 	end := s.now.Add(d)
 	for range 10_000 {
-		q, step := s.nextControl()
-		if q == nil || step.At.After(end) && step.At.After(s.now) {
+		check, step := s.nextControl()
+		if check == nil || step.At.After(end) && step.At.After(s.now) {
 			s.advanceTo(end)
 			return
 		}
 		s.advanceTo(step.At)
-		s.sendControl(q, s.site.NextStep(q, s.now))
+		s.sendControl(check, s.site.NextStep(check, s.now))
 	}
 	s.t.Fatal("the control requests do not end")
 }
@@ -443,36 +443,36 @@ func (s *story) advanceTo(then time.Time) {
 }
 
 func (s *story) nextControl() (next *blocks.Check, step blocks.Step) {
-	s.checks = slices.DeleteFunc(s.checks, func(q *blocks.Check) bool {
-		return s.site.NextStep(q, s.now).Kind == blocks.Stop
+	s.checks = slices.DeleteFunc(s.checks, func(check *blocks.Check) bool {
+		return s.site.NextStep(check, s.now).Kind == blocks.Stop
 	})
-	for _, q := range s.checks {
-		if candidate := s.site.NextStep(q, s.now); next == nil || candidate.At.Before(step.At) {
-			next, step = q, candidate
+	for _, check := range s.checks {
+		if candidate := s.site.NextStep(check, s.now); next == nil || candidate.At.Before(step.At) {
+			next, step = check, candidate
 		}
 	}
 	return next, step
 }
 
-func (s *story) sendControl(q *blocks.Check, step blocks.Step) {
-	e := q.Exit
+func (s *story) sendControl(check *blocks.Check, step blocks.Step) {
+	e := check.Exit
 	other := slices.IndexFunc(s.exits, func(o blocks.Exit) bool {
 		return o.ID != e.ID && s.standing(o) == blocks.Availability{}
 	})
 	switch {
 	case step.IfWanted && s.isIdle:
-		s.observe(blocks.TestSkipped{Check: q, Later: true})
+		s.observe(blocks.TestSkipped{Check: check, Later: true})
 		return
 	case step.Elsewhere && other >= 0:
 		e = s.exits[other]
-		step = q.ThroughOtherExit(step)
+		step = check.ThroughOtherExit(step)
 	case step.Kind == blocks.Test:
 		s.observe(blocks.Sending{Exit: e})
 	}
 
 	v := visit{Step: step, exit: e, path: step.Path, at: s.now}
 	s.controls = append(s.controls, v)
-	result := blocks.ControlResult{Check: q, Exit: e, Summary: s.responseTo(v), Sent: s.now}
+	result := blocks.ControlResult{Check: check, Exit: e, Summary: s.responseTo(v), Sent: s.now}
 	if result.Sign == proxyFails.Sign {
 		result.Sent = time.Time{}
 	}

@@ -52,10 +52,10 @@ func (r *Rejection) Subject() Subject {
 	return Subject{Site: r.Origin.Site, Sign: r.Sign, Exit: r.Exit.Name, Path: r.Path, IsHead: r.IsHead}
 }
 
-// subjectOf returns the rejection that the control requests of q ask about. x is its exit.
-func (m moment) subjectOf(x *exit, q *Check) Subject {
-	if len(q.waiting) > 0 {
-		return q.waiting[0].Subject()
+// subjectOf returns the rejection that the control requests of the check ask about. x is its exit.
+func (m moment) subjectOf(x *exit, check *Check) Subject {
+	if len(check.waiting) > 0 {
+		return check.waiting[0].Subject()
 	}
 	return Subject{Site: m.site.key, Sign: x.rejectionRun.sign, Exit: x.Name}
 }
@@ -161,8 +161,8 @@ func (m moment) traceExit(x *exit, e exitEvent) {
 	}
 }
 
-// traceControl traces the result c of a control request of q.
-func (m moment) traceControl(q *Check, c *ControlResult) {
+// traceControl traces the result c of a control request of the check.
+func (m moment) traceControl(check *Check, c *ControlResult) {
 	if !m.isTraced() {
 		return
 	}
@@ -176,7 +176,7 @@ func (m moment) traceControl(q *Check, c *ControlResult) {
 	case c.Outcome == site.Normal:
 		result = "gets an error page"
 	}
-	m.trace("the control %s through %s %s", q.step.Path, c.Exit.Name, result)
+	m.trace("the control %s through %s %s", check.step.Path, c.Exit.Name, result)
 }
 
 // traceRules traces the rules that have decided the transition t of x.

@@ -136,36 +136,36 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 	o.emit(Wake{})
 }
 
-// endEpisode follows the first page of x after the episode i, which had that run of
-// rejections. The page was requested at the time sent.
-func (o *observation) endEpisode(x *exit, i *episode, run *rejectionRun, sent time.Time) {
+// endEpisode follows the first page of x after the episode ep, which had that run of rejections.
+// The page was requested at the time sent.
+func (o *observation) endEpisode(x *exit, ep *episode, run *rejectionRun, sent time.Time) {
 	// A request that was under way may have reached the site before the refusals began.
-	if i.lacksControl && sent.After(i.last) {
-		o.site.urls.Doubt(i.urls)
+	if ep.lacksControl && sent.After(ep.last) {
+		o.site.urls.Doubt(ep.urls)
 	}
-	if i.gaveUp != (site.Sign{}) {
-		o.learn(meansBadURL, i.gaveUp)
+	if ep.gaveUp != (site.Sign{}) {
+		o.learn(meansBadURL, ep.gaveUp)
 	}
 
-	i.reopened = sent
-	i.together = o.group(x.Group).phase == open
-	i.accepted = x.meter.run
+	ep.reopened = sent
+	ep.together = o.group(x.Group).phase == open
+	ep.accepted = x.meter.run
 	if run.pauses > 0 {
-		i.waited = i.statedClosure(sent)
+		ep.waited = ep.statedClosure(sent)
 	}
-	if i.waited >= model.OutageTime {
-		i.lagging = o.site.endPeriod(i)
+	if ep.waited >= model.OutageTime {
+		ep.lagging = o.site.endPeriod(ep)
 	}
 
 	// After so long, the rejected requests have usually been given up, so that none of them can show
 	// that its URL works.
-	if !i.isProven() && i.waited >= pace.LongClosure {
-		i.prove(run.sign)
+	if !ep.isProven() && ep.waited >= pace.LongClosure {
+		ep.prove(run.sign)
 	}
-	o.learnFrom(i)
+	o.learnFrom(ep)
 
-	if sent.Sub(i.began) >= pace.LongClosure { // The time without pages would lower the rate that is measured next.
-		x.meter.run = model.PageRun{Since: sent, AfterLimit: i.isProven()}
+	if sent.Sub(ep.began) >= pace.LongClosure { // The time without pages would lower the rate that is measured next.
+		x.meter.run = model.PageRun{Since: sent, AfterLimit: ep.isProven()}
 	}
 }
 
@@ -307,9 +307,9 @@ func (m moment) learnOfBan(g *group, sign site.Sign) {
 
 // scheduleTests decides which request tests whether x, which has just been paused or banned, works
 // again. Usually that is the next client request, because a page costs the site no more than a
-// control request. q is the check that could test x instead, and last says that the rejected
+// control request. check is the one that could test x instead, and last says that the rejected
 // request could not be repeated.
-func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
+func (o *observation) scheduleTests(x *exit, check *Check, last bool) {
 	run := &x.rejectionRun
 	lastingAfter := o.site.lastingAfter(run, o.now)
 	willEnd := run.statesEnd() || o.knows(statesTrueEnds, run.sign)
@@ -321,43 +321,43 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	requestWillNotDo := mayDecideBan || mayBeCached || run.sign == site.Timeout || last
 	pauseNeedsControl := x.phase == paused && requestWillNotDo && run.end.Sub(o.now) <= model.LongestPause
 	needsControl := x.phase == banned || pauseNeedsControl
-	hasControl := q.trusted || q.Control.Source > model.FrontPage
+	hasControl := check.trusted || check.Control.Source > model.FrontPage
 	if !hasControl || !needsControl || x.Rotating {
 		x.leaveTestToRequest()
-		q.step.Kind = Stop
+		check.step.Kind = Stop
 		return
 	}
 
-	isRunning := x.check == q
-	x.leaveTestToCheck(q)
-	q.question = whyRejected
-	q.step.Kind = Test
-	q.step.Elsewhere = mayDecideBan && x.phase == paused
-	q.step.IfWanted = o.now.Sub(run.since) >= unwantedAfter || run.rest.ends.After(o.now)
+	isRunning := x.check == check
+	x.leaveTestToCheck(check)
+	check.question = whyRejected
+	check.step.Kind = Test
+	check.step.Elsewhere = mayDecideBan && x.phase == paused
+	check.step.IfWanted = o.now.Sub(run.since) >= unwantedAfter || run.rest.ends.After(o.now)
 	if x.phase == banned {
-		q.step.AfterBan = true
-		q.step.IfWanted = true
-		q.step.At = o.now.Add(min(model.BanAfter*time.Duration(q.retests+1), slowestRetest))
-		q.retests++
+		check.step.AfterBan = true
+		check.step.IfWanted = true
+		check.step.At = o.now.Add(min(model.BanAfter*time.Duration(check.retests+1), slowestRetest))
+		check.retests++
 	}
 
 	if !isRunning {
-		o.emit(SendControls{q})
+		o.emit(SendControls{check})
 	}
 }
 
 // skipTest puts off the control request that tests a banned exit. It leaves the test of any other
 // exit to the exit's next request.
 func (o *observation) skipTest(e TestSkipped) {
-	q := e.Check
-	if e.Later && q.step.AfterBan {
-		q.step.At = o.now.Add(model.BanAfter)
+	check := e.Check
+	if e.Later && check.step.AfterBan {
+		check.step.At = o.now.Add(model.BanAfter)
 		return
 	}
 
-	if x := o.site.exits[q.Exit.ID]; x != nil && x.check == q {
+	if x := o.site.exits[check.Exit.ID]; x != nil && x.check == check {
 		x.leaveTestToRequest()
 		o.emit(Wake{})
 	}
-	q.step.Kind = Stop
+	check.step.Kind = Stop
 }

@@ -576,11 +576,11 @@ func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
 
 func TestWhatAControlRequestShows(t *testing.T) {
 	check := func(source model.Source, change func(*Check)) *Check {
-		q := newCheck(whyRejected, Exit{}, Origin{}, Control{Path: "/page", Source: source})
+		c := newCheck(whyRejected, Exit{}, Origin{}, Control{Path: "/page", Source: source})
 		if change != nil {
-			change(q)
+			change(c)
 		}
-		return q
+		return c
 	}
 
 	result := func(sign site.Sign, static bool) *ControlResult {
@@ -591,7 +591,7 @@ func TestWhatAControlRequestShows(t *testing.T) {
 		return c
 	}
 	page, image, refused := result(site.Sign{}, false), result(site.Sign{}, true), result(forbidden, false)
-	asFetched := func(q *Check) { q.step.Random = false }
+	asFetched := func(c *Check) { c.step.Random = false }
 
 	for _, c := range []struct {
 		name    string
@@ -605,13 +605,13 @@ func TestWhatAControlRequestShows(t *testing.T) {
 		{"an image is served", check(model.Verified, nil), forbidden, image, 1, rules.NoAnswer},
 		{
 			"an image that was refused before is served",
-			check(model.Verified, func(q *Check) { q.trusted = true }), forbidden, image, 1, rules.ExitWorks,
+			check(model.Verified, func(c *Check) { c.trusted = true }), forbidden, image, 1, rules.ExitWorks,
 		},
 		{"the front page is served", check(model.FrontPage, nil), forbidden, page, 1, rules.FrontPageWorks},
 		{"the front page is not limited", check(model.FrontPage, nil), tooMany, page, 1, rules.NoAnswer},
 		{
 			"a page that another exit has just fetched",
-			check(Fetched, func(q *Check) { q.question = whyServedElsewhere }),
+			check(Fetched, func(c *Check) { c.question = whyServedElsewhere }),
 			forbidden, page, 1, rules.NoAnswer,
 		},
 		{

@@ -40,8 +40,10 @@ func excuse(s *Site, x *exit, now time.Time) {
 	}
 }
 
-// isExcused reports whether the proxy of i has turned out to be the cause of i.
-func (i *episode) isExcused() bool { return mayComeFromProxy(i.sign) && i.exit.excused.After(i.began) }
+// isExcused reports whether the proxy of ep has turned out to be the cause of ep.
+func (ep *episode) isExcused() bool {
+	return mayComeFromProxy(ep.sign) && ep.exit.excused.After(ep.began)
+}
 
 // mayComeFromProxy reports whether a broken proxy can cause that kind of failure.
 func mayComeFromProxy(sign site.Sign) bool {

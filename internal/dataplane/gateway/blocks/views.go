@@ -107,10 +107,9 @@ func (r *RejectedTry) earlierView(x *exit) rules.EarlierTries {
 	return v
 }
 
-// checkView describes the check q (a series of control requests) of the exit x for the tables of
-// package rules.
-func (m moment) checkView(x *exit, q *Check) rules.Check {
-	sign := q.sign(x)
+// checkView describes the check of the exit x for the tables of package rules.
+func (m moment) checkView(x *exit, check *Check) rules.Check {
+	sign := check.sign(x)
 	v := rules.Check{
 		Sign:        sign,
 		Known:       m.factsView(sign),
@@ -118,11 +117,11 @@ func (m moment) checkView(x *exit, q *Check) rules.Check {
 		KnownOfLast: m.factsView(x.rejectionRun.sign),
 		Site:        m.siteView(x),
 
-		Source:       q.Control.Source,
-		Rejected:     q.rejected,
-		HasWaiting:   len(q.waiting) > 0,
-		HasLogin:     len(q.waiting) > 0 && q.waiting[0].Login != 0,
-		LacksControl: q.lacksControl,
+		Source:       check.Control.Source,
+		Rejected:     check.rejected,
+		HasWaiting:   len(check.waiting) > 0,
+		HasLogin:     len(check.waiting) > 0 && check.waiting[0].Login != 0,
+		LacksControl: check.lacksControl,
 	}
 
 	if x.episode != nil {
@@ -131,55 +130,54 @@ func (m moment) checkView(x *exit, q *Check) rules.Check {
 	return v
 }
 
-// newCheckView describes the check q (a series of control requests), which the rejection r has just
-// begun.
-func (m moment) newCheckView(x *exit, q *Check, r *RejectedTry) rules.NewCheck {
+// newCheckView describes the check, which the rejection r has just begun.
+func (m moment) newCheckView(x *exit, check *Check, r *RejectedTry) rules.NewCheck {
 	_, g := m.site.records(x.Exit)
 	return rules.NewCheck{
-		Check:               m.checkView(x, q),
+		Check:               m.checkView(x, check),
 		EarlierTries:        len(r.Earlier),
 		GuestsAreLimited:    x.guestQuotaEnds.After(m.now),
 		FrontPageWasRefused: g.frontPageRefused,
 	}
 }
 
-// responseView describes the result c of a control request of q. x must have an episode.
-func (m moment) responseView(x *exit, q *Check, c *ControlResult) rules.Response {
+// responseView describes the result c of a control request of the check. x must have an episode.
+func (m moment) responseView(x *exit, check *Check, c *ControlResult) rules.Response {
 	return rules.Response{
-		Check:    m.checkView(x, q),
+		Check:    m.checkView(x, check),
 		Got:      c.Sign,
 		WasSent:  !c.Sent.IsZero(),
 		IsNormal: c.Normal(),
 		IsStatic: c.Static,
 
-		IsRandom:         q.step.Random,
-		IsTrusted:        q.trusted,
-		HasWorkedBefore:  q.Control.Works,
-		WasJustFetched:   q.question == whyServedElsewhere,
-		IsSameKindOfFile: q.isForSameKindOfFile(),
+		IsRandom:         check.step.Random,
+		IsTrusted:        check.trusted,
+		HasWorkedBefore:  check.Control.Works,
+		WasJustFetched:   check.question == whyServedElsewhere,
+		IsSameKindOfFile: check.isForSameKindOfFile(),
 
-		RequestsRejected: x.episode.rejections - q.rejected,
+		RequestsRejected: x.episode.rejections - check.rejected,
 		RefusedInARow:    m.site.urls.RefusedInARow(),
 		LimitsClients:    m.now.Sub(m.site.history.toldToWait) <= meansLimit.lifetime(),
 	}
 }
 
-// endedCheckView describes the check q (a series of control requests), which ends with that answer.
-func (m moment) endedCheckView(x *exit, q *Check, answer rules.Answer) rules.EndedCheck {
+// endedCheckView describes the check, which ends with that answer.
+func (m moment) endedCheckView(x *exit, check *Check, answer rules.Answer) rules.EndedCheck {
 	s := m.site
 	atSite := s.history.suspectedOutage.urls
 	v := rules.EndedCheck{
-		Check:             m.checkView(x, q),
+		Check:             m.checkView(x, check),
 		Answer:            answer,
-		ControlHasQuery:   q.Control.HasQuery(),
-		ControlErred:      q.erred,
+		ControlHasQuery:   check.Control.HasQuery(),
+		ControlErred:      check.erred,
 		RefusedURLsAtSite: atSite.Len(),
 	}
-	if len(q.waiting) == 0 || x.episode == nil {
+	if len(check.waiting) == 0 || x.episode == nil {
 		return v
 	}
 
-	v.WasRefusedBefore = s.urls.IsDoubted(q.waiting[0].url())
+	v.WasRefusedBefore = s.urls.IsDoubted(check.waiting[0].url())
 	v.NewURLsInARow = min(s.urls.CountUndoubted(x.episode.urls), x.episode.inARow)
 	if _, g := s.records(x.Exit); g.wasRefusedThroughout(x.Exit) {
 		// A long proxy list would otherwise need a full run of refused URLs for each of its exits.

@@ -21,9 +21,9 @@ type absentPeer struct{}
 
 func (absentPeer) Left() bool { return false }
 
-// Check finds out whether a site rejects an exit, by sending the control requests (requests for a page
-// that should work) of a blocks.Check. They go to the server of the request that has caused the check.
-// Whoever receives a Check must call Next and Report alternately, until Next returns nil.
+// Check finds out whether a site rejects an exit, by sending the control requests of a
+// blocks.Check. They go to the server of the request that has caused the check. The receiver of a
+// Check must call Next and Report alternately, until Next returns nil.
 type Check struct {
 	m     *Manager
 	check *blocks.Check
@@ -84,10 +84,10 @@ func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
 	return origin
 }
 
-// newCheck returns the Check that sends the control requests of q, which test the exit of the try
-// origin. rotation can be nil.
-func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.RotationCheck, now time.Time) *Check {
-	c := &Check{m: m, check: q, origin: origin, slowest: m.evidence.Performance.Slowest(&origin.subject)}
+// newCheck returns the Check that sends the control requests of check, which test the exit of the
+// try origin. rotation can be nil.
+func (m *Manager) newCheck(check *blocks.Check, origin *Try, rotation *evidence.RotationCheck, now time.Time) *Check {
+	c := &Check{m: m, check: check, origin: origin, slowest: m.evidence.Performance.Slowest(&origin.subject)}
 	if rotation != nil {
 		c.rotation = new(*rotation)
 	}

@@ -5,6 +5,8 @@
 // knowledge of package evidence together, because a choice reads both. The Manager applies updates
 // from the operator (update.go) and reports to it (report.go).
 //
+// The glossary of package blocks defines the words "control" and "check".
+//
 // A request goes through these calls for each of its tries:
 //
 //  1. Search.Acquire (search.go) returns a Try (try.go), or a Refusal (refusal.go).

@@ -10,14 +10,14 @@ import (
 )
 
 // record passes an event of t to package evidence, and carries out the effects. Like carryOut, it
-// returns the checks (series of control requests) of other exits that the event begins.
+// returns the checks of other exits that the event begins.
 func (m *Manager) record(t *Try, event blocks.Event, now time.Time) []*Check {
 	return m.carryOut(t, m.evidence.Record(&t.subject, event, now), now)
 }
 
 // carryOut is the only place that acts on what package evidence has concluded from t. It returns
-// the checks (series of control requests) of other exits that the effects begin. A check of the
-// exit of t is left in t.check, because it must wait until t has ended.
+// the checks of other exits that the effects begin. A check of the exit of t is left in t.check,
+// because it must wait until t has ended.
 func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (checks []*Check) {
 	vendor := m.inventory.Vendor
 	for _, name := range effects.RefusedIDs {
@@ -31,14 +31,14 @@ func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (che
 		vendor.Renew(t.exit.Vendor, now)
 	}
 
-	for _, q := range effects.Checks {
-		switch p := m.view.Instance(q.Exit.Name, q.Exit.ID); {
-		case q.Exit.ID == t.subject.ExitID:
-			t.check = q
+	for _, check := range effects.Checks {
+		switch p := m.view.Instance(check.Exit.Name, check.Exit.ID); {
+		case check.Exit.ID == t.subject.ExitID:
+			t.check = check
 		case p != nil:
-			checks = append(checks, m.newCheck(q, t.forCheckOf(anyExitOf(p), p.Spec), nil, now))
+			checks = append(checks, m.newCheck(check, t.forCheckOf(anyExitOf(p), p.Spec), nil, now))
 		default: // the exit to check is gone
-			m.record(t, blocks.TestSkipped{Check: q}, now)
+			m.record(t, blocks.TestSkipped{Check: check}, now)
 		}
 	}
 

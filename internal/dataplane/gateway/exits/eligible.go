@@ -107,8 +107,9 @@ func (c *candidates) at(now time.Time) *candidates {
 	return c
 }
 
-// eligible returns the first obstacle in the set among that keeps the request from e, or
-// noObstacle. It is the only function that decides this.
+// eligible returns the first obstacle that keeps the request from using the exit e, or noObstacle
+// if there is none. It tests only the obstacles whose bits are set in among. No other function
+// decides whether a request may use an exit.
 func (c *candidates) eligible(e inventory.Exit, among obstacle) obstacle {
 	switch p := e.Proxy; {
 	case among&unseen != 0 && !c.m.view.Sees(c.client, p):

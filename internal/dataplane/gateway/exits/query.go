@@ -56,8 +56,8 @@ type Page struct {
 	Path      string
 	// Use says whether the page may be fetched again as a control request.
 	Use ownership.Refetch
-	// OwnExit says that the gateway may fetch the page again as a control request (a test of an
-	// exit) only through the exit that has fetched it for the client.
+	// OwnExit says that the gateway may fetch the page again as a control request only through the
+	// exit that has fetched it for the client.
 	OwnExit bool
 	// Login is a hash of the request's cookies and credentials, which is equal for the requests of
 	// one user of the site (ownership.Traits.Login). It is 0 if the request identifies no user.
@@ -109,8 +109,7 @@ type request struct {
 	moved gatewayapi.MoveCause
 }
 
-// isControl reports whether this is a control request, which the gateway sends itself to test an
-// exit (see Check).
+// isControl reports whether this is a control request of a Check.
 func (r *request) isControl() bool { return r.Peer == controlPeer }
 
 // keepsExit reports whether the site should see all tries of the request from one address.

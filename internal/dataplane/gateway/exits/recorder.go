@@ -68,7 +68,9 @@ func (r *recorder) recordTunnel() {
 		r.m.inventory.Vendor.GiveUpAsBroken(need.Leaving.exit.Vendor)
 		return
 	}
-	r.t.Moved(0, 0) // the tunnel is not quiet before the client could use it
+
+	// Start the tunnel's idle time now, so that closeQuiet does not count the time spent connecting.
+	r.t.Moved(0, 0)
 	r.t.activity.reach.Store(openTunnel)
 }
 

@@ -44,8 +44,7 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 }
 
 // judge records the site's rejection of the try, and carries out the effects. It returns the checks
-// (series of control requests) of other exits that the rejection starts. The rejected try is still
-// registered as open.
+// of other exits that the rejection starts. The rejected try is still registered as open.
 func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
 	rejection := blocks.Rejection{
 		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses,

@@ -43,8 +43,10 @@ const (
 	brokenAfter = 75 * time.Second
 )
 
-// phase says whether a class is only suspected of having its own limit, is separated from its site,
-// or is broken.
+// phase is what the gateway has concluded about a class of requests that a site rejects. The class
+// is suspected while it may have its own rate limit. It is separate once that is confirmed, and its
+// rejections then do not count against the rest of the site. It is broken if its URLs seem to be
+// forbidden or out of order.
 //
 //	suspected ── others are served meanwhile ──> separate ── no page for brokenAfter, and not Proven ──> broken
 //	    ^                                           │                                                      │

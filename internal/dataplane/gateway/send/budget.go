@@ -10,17 +10,16 @@ import (
 )
 
 const (
-	// checksAtOnce is how many page checks (requests of the gateway's own for a page) a principal
-	// may cause at a host in a burst.
+	// checksAtOnce is how many page checks a principal may cause at a host in a burst. A page check
+	// is a request that the gateway itself sends for a known page.
 	checksAtOnce = 5
 	// checksOfAll is the burst of page checks for a principal and a host that the gateway's replicas
 	// divide among them. A replica's share is at most checksAtOnce, and at least one check.
 	checksOfAll = 10
-	// requestsPerCheck is how many requests to a host earn a principal another page check there,
-	// which is a request of the gateway's own for a page.
+	// requestsPerCheck is how many requests to a host earn a principal another page check there.
 	requestsPerCheck = 20
-	// maxAccounts bounds the hosts for which the gateway remembers how many page checks (requests
-	// of its own for a known page) one principal has caused.
+	// maxAccounts bounds the hosts for which the gateway remembers how many page checks one
+	// principal has caused.
 	maxAccounts = 4096
 )
 

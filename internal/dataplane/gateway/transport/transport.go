@@ -285,7 +285,9 @@ func (x *exchange) Moved(int) { x.User.Received() }
 // Keep implements http1.Keeper.
 func (x *exchange) Keep(conn *wire.Conn) {
 	x.key.pool = x.KeepIn
-	// A browser opens several connections for the files of one page, and needs them again for the next.
+	// Few connections that have carried only one request are kept idle (maxUsedOncePerProxy). A
+	// browser's connections, which hold a slot, are exempt from that limit, because it opens
+	// several for the files of one page and needs them again for the next page.
 	usedOnce := (*Attempt)(x).IsFirstUse() && x.slot == nil
 	if !x.User.Detach(func() { x.idle.put(&x.key, conn, usedOnce) }) {
 		conn.Cut()

@@ -28,8 +28,7 @@ type EndedCheck struct {
 	NewURLsInARow int
 }
 
-// Cause is what a check (a series of control requests) has found out about whether its exit causes
-// the rejections.
+// Cause is what a check has found out about whether its exit causes the rejections.
 type Cause uint8
 
 // What control requests can show about whether an exit causes its rejections. If the exit is
@@ -38,13 +37,12 @@ const (
 	// Unclear means that the cause of the rejections was not found. It leaves the exit in use,
 	// unless it was told to slow down or had been shown to cause them before. It is paused then.
 	Unclear Cause = iota
-	// NotAsked means that the check (a series of control requests) has ended without judging the
-	// exit, whose state stays as it is.
+	// NotAsked means that the check has ended without judging the exit, whose state stays as it is.
 	NotAsked
 	// NotTheExit means that the exit has not caused the rejections.
 	NotTheExit
-	// ExitByControl blames the exit for the rejections, because its control request (for a URL that
-	// should work) was rejected too.
+	// ExitByControl blames the exit for the rejections, because its control request was rejected
+	// too.
 	ExitByControl
 	// ExitBehindCache blames the exit, because only a cache seems to serve it.
 	ExitBehindCache
@@ -64,8 +62,8 @@ type Conclusion struct {
 	MayBeForbiddenURLs bool
 }
 
-// AfterControl decides at the end of a check (a series of control requests) whether the exit has
-// caused the rejections, and which verdict the waiting requests get.
+// AfterControl decides at the end of a check whether the exit has caused the rejections, and which
+// verdict the waiting requests get.
 var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 	{
 		// The exit was unbanned or the site forgotten, so the result of the control request no

@@ -2,8 +2,8 @@ package rules
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 
-// Waiter is the input of the table PerRequest. It describes a request that has waited for a check
-// (the control requests through its exit), after the Conclusion has been applied to the exit.
+// Waiter is the input of the table PerRequest. It describes a request that has waited for a check,
+// after the Conclusion has been applied to the exit.
 type Waiter struct {
 	Conclusion
 	// Sign is how the site has rejected this request.
@@ -20,8 +20,8 @@ type Waiter struct {
 	BeganPause bool
 }
 
-// PerRequest gives the verdict on each request that has waited for a check (the control requests
-// through its exit). If no rule matches, the request gets the ruling of AfterControl.
+// PerRequest gives the verdict on each request that has waited for a check. If no rule matches, the
+// request gets the ruling of AfterControl.
 var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 	{
 		// The request got past the limit, which only its control request has met.

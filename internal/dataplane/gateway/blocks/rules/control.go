@@ -5,7 +5,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Answer is what a control request (for a URL that should work) shows about a rejection.
+// Answer is what a control request shows about a rejection.
 type Answer uint8
 
 // What a control request can show about a rejection, or which control request must follow it.
@@ -49,9 +49,9 @@ const (
 // Check is what the views of a check have in common. A check is a series of control requests
 // through one exit, each for a URL that should work.
 type Check struct {
-	// Sign is the kind of rejection of the client's try that has caused the check (a series of
-	// control requests), and never that of the current control request (Response.Got). If no
-	// request waits for the check, it is Exit.LastSign.
+	// Sign is the kind of rejection of the client's try that has caused the check, and never that
+	// of the current control request (Response.Got). If no request waits for the check, it is
+	// Exit.LastSign.
 	Sign site.Sign
 	// Known is what has been learned about the kind of rejection in Sign.
 	Known Facts

@@ -14,8 +14,7 @@ type Action uint8
 
 // The actions that the tables Plan, Escalate and Recheck can choose for the exit of a rejected try.
 const (
-	// SendControl asks with a control request (for a URL that should work) whether the exit has
-	// caused the rejection.
+	// SendControl asks with a control request whether the exit has caused the rejection.
 	SendControl Action = iota
 	// InsistOnControl sends a control request even while the exit is paused.
 	InsistOnControl
@@ -112,8 +111,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: Pause,
 	},
 
-	// The next five rules take every rejection through a paused exit. If each client holds a URL that
-	// never works, only a control request (for a URL that should work) can show that such an exit works.
+	// The next five rules take every rejection through a paused exit. If each client holds a URL
+	// that never works, only a control request can show that such an exit works.
 	{
 		// The request that tests a paused exit has got another kind of rejection, so the original
 		// cause of the pause may be over.

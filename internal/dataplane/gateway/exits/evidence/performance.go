@@ -186,9 +186,9 @@ const maxResets = 2
 // other than finding the site unreachable.
 func (p *Performance) ControlReached(sub *Subject) { sub.Proxy.quality.Reached(sub.Host) }
 
-// ControlFailed notes that inARow consecutive control requests (tests of the exit of sub) have
-// found the site unreachable. sign is the kind of the last failure. ControlFailed reports whether
-// proxies of the same group often fail in that way, so that the failures show nothing yet.
+// ControlFailed notes that inARow consecutive control requests through the exit of sub have found
+// the site unreachable. sign is the kind of the last failure. ControlFailed reports whether proxies
+// of the same group often fail in that way, so that the failures show nothing yet.
 func (p *Performance) ControlFailed(sub *Subject, sign site.Sign, inARow int, now time.Time) (mayBeChance bool) {
 	mayRepeat := sign != site.Reset || inARow <= maxResets
 	if mayRepeat && !sub.Proxy.quality.IsShutOut(sub.Host) && p.Group(sub, now).MayFailInARow(inARow) {

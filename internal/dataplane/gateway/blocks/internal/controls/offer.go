@@ -116,9 +116,10 @@ func (b *Book) wantsCheck(a Audience, page Control, now time.Time) bool {
 	return isPowerOfTwo(c.offers)
 }
 
-// wantsFrontPage follows a page that cannot be fetched again to test every exit, and reports
-// whether the front page should be fetched. Once the site has banned every exit, it is too late to
-// learn whether the front page works.
+// wantsFrontPage reports whether the gateway should fetch the front page now, to learn whether it
+// can serve as a control URL. It is called when a client was served a page that the gateway cannot
+// fetch again through every exit. The front page must be tried in advance, because that is
+// impossible once the site has banned every exit.
 func (b *Book) wantsFrontPage(a Audience, now time.Time) bool {
 	c := b.open(a, now)
 	hasControl := now.Sub(c.learned) < refreshAfter && b.usable(a, now) != nil

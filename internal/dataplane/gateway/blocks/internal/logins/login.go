@@ -20,8 +20,10 @@ const (
 	maxInARow = 64
 	// pacedFor is how long a login stays paced after its last pause.
 	pacedFor = 5 * time.Minute
-	// forbiddenAfter is when a pause that has not helped is taken for a run of forbidden URLs, unless
-	// the site calls the rejections a limit. It outlasts the usual limits per minute.
+	// forbiddenAfter is how long a login stays stopped while the site keeps rejecting it. After
+	// that, the gateway assumes that the URLs are forbidden and resumes the login, unless the
+	// rejections say that they are a rate limit. The value is longer than a typical per-minute
+	// limit lasts.
 	forbiddenAfter = 75 * time.Second
 )
 
