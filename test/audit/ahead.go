@@ -3,7 +3,7 @@ package audit
 // requestsPerUnused is how many requests of a principal allow one unused connection to their host.
 const requestsPerUnused = 20
 
-// aheadEvent is a change of the unused connections of one principal to one host.
+// aheadEvent is a change in the number of unused connections that one principal has to one host.
 type aheadEvent struct {
 	account
 	// change is 1 or -1.
@@ -23,12 +23,13 @@ func (l *Log) OpensAhead(principal, host string) (release func()) {
 			l.ahead = append(l.ahead, aheadEvent{account{host, principal}, change, len(l.requests)})
 		}
 	}
+
 	add(1)
 	return func() { add(-1) }
 }
 
-// fewConnectionsAreUnused checks the bound at every moment of the crawl, because a crawl can end at
-// any moment. It applies to unhealthy sites and proxies too.
+// fewConnectionsAreUnused checks the limit on unused connections at every moment of the crawl,
+// because a crawl can end at any moment. The limit applies to unhealthy sites and proxies too.
 func (c *crawl) fewConnectionsAreUnused(breach report) {
 	asked, unused, counted := map[account]int{}, map[account]int{}, 0
 	for _, e := range c.ahead {

@@ -17,20 +17,21 @@ const (
 	host, secret = "shop.example", "s3cret"
 	randomURL    = "/file/0123456789abcdef0123456789abcdef"
 	slack        = 500 * time.Millisecond
-	// moment is the time that a prompt site takes.
+	// moment is how long a site takes if it responds promptly.
 	moment = 10 * time.Millisecond
 )
 
-// pass lets simulated time pass.
-func pass(d time.Duration) { <-time.After(d) }
+// advance lets simulated time pass.
+func advance(d time.Duration) { <-time.After(d) }
 
-// crawl plays the clients, the gateway and the site.
+// crawl acts as the clients, the gateway and the site, and records what they do in its Log.
 type crawl struct {
 	audit.Log
 	terms audit.Terms
 }
 
-// request is a client's, or one of the gateway's own with the number of the client's request that has caused it.
+// request is a client's request, or one that the gateway sends itself. In the second case, number
+// is that of the client's request which has caused it.
 type request struct {
 	log *audit.Log
 	audit.Message
@@ -63,18 +64,18 @@ func (r request) arrive(exit string) (visit string) {
 	return r.log.Arrive(audit.Visit{Message: r.Message, Exit: exit})
 }
 
-// visit is a try to which the site responds promptly.
+// visit records a try to which the site responds promptly.
 func (r request) visit(exit string, status int) (visit string) {
 	visit = r.arrive(exit)
-	pass(moment)
+	advance(moment)
 	r.log.Leave(visit, status == http.StatusForbidden)
 	return visit
 }
 
-// finish is the try whose response the client gets.
+// finish records the try whose response the client gets.
 func (r request) finish(exit string, status int) request {
 	r.log.Answer(r.number, status, r.visit(exit, status))
-	pass(moment)
+	advance(moment)
 	return r
 }
 
@@ -82,28 +83,31 @@ func (c *crawl) get(url string, fields ...string) request {
 	return c.ask(url, fields...).finish("a", http.StatusOK)
 }
 
-// race lets a second try join the first after so long, and gives its response to the client.
+// race starts a second try when the first has run for the time after, and gives the response of the
+// second to the client.
 func (r request) race(after time.Duration, status int) {
 	first := r.arrive("a")
-	pass(after)
+	advance(after)
 	r.finish("b", status)
 	r.log.Leave(first, false)
 }
 
-// refetch gives the client a response after so long, and then sends the request again.
+// refetch gives the client a response after the time held, and then sends the request again.
+// whileReading says that the client is still reading the body at that point.
 func (r request) refetch(held time.Duration, whileReading bool) {
 	first := r.visit("a", http.StatusOK)
-	pass(held)
+	advance(held)
 	r.log.Answer(r.number, http.StatusOK, first)
 	if !whileReading {
 		r.log.BodyEnded(first)
 	}
-	pass(time.Second)
+
+	advance(time.Second)
 	r.visit("b", http.StatusOK)
 	r.log.BodyEnded(first)
 }
 
-// wantRules fails unless the result has breaches of exactly these rules.
+// wantRules fails the test unless the result has breaches of exactly these rules.
 func wantRules(t *testing.T, result error, rules string) {
 	t.Helper()
 	var got []string
@@ -115,7 +119,8 @@ func wantRules(t *testing.T, result error, rules string) {
 	}
 }
 
-// pair plays a crawl twice. It breaks the rule if bad is true, and otherwise differs as little as possible.
+// pair simulates two versions of a crawl. It breaks the rule if bad is true. Otherwise it keeps the
+// rule, and differs as little as possible.
 type pair func(c *crawl, bad bool)
 
 func pick[T any](bad bool, breaking, keeping T) T {
@@ -183,7 +188,7 @@ func TestCheck_AHealthySiteGetsLittleElse(t *testing.T) {
 			r := c.ask("/1")
 			first := r.visit("a", http.StatusOK)
 			r.visit("b", http.StatusOK)
-			pass(pick(bad, slack, slack/2))
+			advance(pick(bad, slack, slack/2))
 			c.Answer(r.number, http.StatusOK, first)
 		},
 	})
@@ -224,7 +229,7 @@ func TestCheck_TheGatewaysOwnRequestsAreNobodys(t *testing.T) {
 			c.terms.ControlPath = "/health"
 			c.terms.Slack = slack
 			r := c.get("/1")
-			pass(pick(bad, slack, slack/2))
+			advance(pick(bad, slack, slack/2))
 			r.visit("b", http.StatusOK)
 		},
 	})
@@ -240,7 +245,7 @@ func TestCheck_TriesMeetOnlyIfThatIsHarmless(t *testing.T) {
 		},
 		"a URL is repeated for a minute": func(c *crawl, bad bool) {
 			c.get("/cursor")
-			pass(pick(bad, 59*time.Second, time.Minute))
+			advance(pick(bad, 59*time.Second, time.Minute))
 			c.ask("/cursor").race(time.Second, http.StatusOK)
 		},
 		"a request of a session is alone": func(c *crawl, bad bool) {
@@ -260,9 +265,9 @@ func TestCheck_TriesMeetOnlyIfThatIsHarmless(t *testing.T) {
 			c.terms.Slack = slack
 			r := c.ask("/1?key=" + secret)
 			first := r.arrive("a")
-			pass(time.Second)
+			advance(time.Second)
 			r.finish("b", http.StatusOK)
-			pass(pick(bad, slack, slack/2))
+			advance(pick(bad, slack, slack/2))
 			c.Leave(first, false)
 		},
 	})
@@ -273,7 +278,7 @@ func TestCheck_StatedLimitsBind(t *testing.T) {
 		"a control takes its own turn": func(c *crawl, bad bool) {
 			c.terms.Total = time.Second
 			r := c.get("/1")
-			pass(pick(bad, 900*time.Millisecond, time.Second))
+			advance(pick(bad, 900*time.Millisecond, time.Second))
 			r.own("/").visit("b", http.StatusOK)
 		},
 		"each exit has its own rate": func(c *crawl, bad bool) {
@@ -290,7 +295,7 @@ func TestCheck_StatedLimitsBind(t *testing.T) {
 			c.terms.Slack = slack
 			for page := range pick(bad, 3, 2) {
 				c.get(fmt.Sprint("/", page))
-				pass(600 * time.Millisecond)
+				advance(600 * time.Millisecond)
 			}
 		},
 		"a URL that always fails has maxTries": func(c *crawl, bad bool) {
@@ -327,10 +332,12 @@ func TestCheck_EveryVisitIsCounted(t *testing.T) {
 				r.finish("b", http.StatusOK)
 				r.own("/").visit("a", http.StatusOK)
 				r.own("/robots.txt").visit("a", http.StatusOK)
+
 				counts := audit.Counts{"first": 1, "retry": 1, "control": 1, "robots": 1}
 				for reason, change := range test.changes {
 					counts[reason] += change
 				}
+
 				wantRules(t, c.Check(audit.Terms{}, counts), test.rules)
 			})
 		})
@@ -348,7 +355,7 @@ type triesTwice struct{ site http.Handler }
 
 func (g triesTwice) RoundTrip(req *http.Request) (*http.Response, error) {
 	g.site.ServeHTTP(httptest.NewRecorder(), req)
-	pass(moment)
+	advance(moment)
 	second := httptest.NewRecorder()
 	g.site.ServeHTTP(second, req)
 	return second.Result(), nil
@@ -372,12 +379,14 @@ func TestSite_TellsARejectionByItsStatusOrItsPage(t *testing.T) {
 					fmt.Fprint(w, test.body)
 				})
 				site := log.Site(pages, func(*http.Request) string { return "a" }, "captcha")
+
 				req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+host+":8443/1", http.NoBody)
 				resp, err := log.Client(triesTwice{site}, "", "").RoundTrip(req)
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer resp.Body.Close()
+
 				wantRules(t, log.Check(audit.Terms{FlawlessProxies: true}, audit.Counts{"first": 1, "retry": 1}), test.rules)
 			})
 		})

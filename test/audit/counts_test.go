@@ -25,10 +25,12 @@ func TestCheck_APageWhoseClientHasLeftMayBeTheControlOfItsRepetition(t *testing.
 			abandoned := c.ask("/1")
 			abandoned.visit("a", status)
 			c.Answer(abandoned.number, 0, "")
+
 			again := c.ask("/1")
 			again.visit("a", http.StatusForbidden)
 			again.visit("a", http.StatusForbidden)
 			again.finish("b", http.StatusOK)
+
 			wantRules(t, c.Check(c.terms, audit.Counts{"first": 2, "retry": 1, "control": 1}), want)
 			wantRules(t, c.Check(c.terms, audit.Counts{"first": 2, "retry": 1}), "R59")
 		})
@@ -42,6 +44,7 @@ func TestCheckCounts_SumsTheLogsUpToTheirClosing(t *testing.T) {
 		r := other.get("/1")
 		other.Close()
 		r.own("/").visit("a", http.StatusOK)
+
 		wantRules(t, audit.CheckCounts(audit.Terms{}, audit.Counts{"first": 2}, &one.Log, &other.Log), "")
 		wantRules(t, audit.CheckCounts(audit.Terms{}, audit.Counts{"first": 1}, &one.Log, &other.Log), "R59")
 	})
@@ -55,6 +58,7 @@ func TestCheck_ARepetitionMayBeTheControlOfTheRequestWhoseClientHasLeft(t *testi
 		c.Answer(abandoned.number, 0, "")
 		c.ask("/1").finish("b", http.StatusOK)
 		abandoned.visit("a", http.StatusForbidden)
+
 		wantRules(t, c.Check(c.terms, audit.Counts{"first": 2, "control": 1}), "")
 		wantRules(t, c.Check(c.terms, audit.Counts{"first": 2}), "R59")
 	})

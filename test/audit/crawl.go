@@ -12,13 +12,15 @@ const robotsPath = "/robots.txt"
 
 // Terms say what the user has stated, and what the auditor cannot see for itself.
 type Terms struct {
-	// Host is the one that the following four fields apply to. Each of them is zero unless it is stated.
+	// Host is the host that ControlPath, MaxTries and the three intervals apply to. Each of those
+	// is zero unless the user has stated it.
 	Host        string
 	ControlPath string
 	MaxTries    int
-	// Total and PerExit are the least times between two requests. CrawlDelay is like Total, but does not apply to robots.txt.
+	// Total and PerExit are the minimum intervals between two requests, for all exits together and
+	// for each exit. CrawlDelay is like Total, but does not apply to robots.txt.
 	Total, PerExit, CrawlDelay time.Duration
-	// Secrets are the texts that are credentials, in whatever field or URL they stand.
+	// Secrets are the strings that count as credentials, in any header field or URL.
 	Secrets []string
 	// IDLifetime is for how long a vendor keeps the address of an ID. It is 0 if no exit expires.
 	IDLifetime time.Duration
@@ -28,17 +30,22 @@ type Terms struct {
 	Punishes bool
 	// StatesQuota says that the rejections of Host state that a quota is used up.
 	StatesQuota bool
-	// Slack is how long a request or the end of a connection can be on its way from the gateway to the site. It is 0 in simulated time.
+	// Slack is how long a request, or the closing of a connection, can take to get from the gateway
+	// to the site. It is 0 in simulated time.
 	Slack time.Duration
 }
 
-// crawl is a Log in which each visit is either a try of a client's request or the gateway's own.
+// crawl is a Log whose visits have been classified: each is either a try of a client's request, or
+// a request that the gateway has sent on its own.
 type crawl struct {
 	Terms
 	requests []*Request
-	// visits has all of them, and own those that no client has asked for. Both are in the order in which they were sent.
+	// visits has all visits, and own has those that no client has asked for. Both are in the order
+	// in which they were sent.
 	visits, own []*Visit
-	// unclear has those that may be either. They are neither in own nor among the tries of a request. It is empty without Slack.
+	// unclear has the visits that may be either a try or a request of the gateway. They are neither
+	// in own nor among the tries of a request. Without Slack, it has only those that
+	// mayBeOwnControl finds.
 	unclear []*Visit
 	// byURL has the requests in the order in which they were made.
 	byURL map[location][]*Request
@@ -58,11 +65,13 @@ func newCrawl(l *Log, terms Terms) *crawl {
 	c.ahead = l.ahead
 	c.statedEnd = l.statedEnd
 	slices.SortStableFunc(c.visits, func(a, b *Visit) int { return a.Sent.Compare(b.Sent) })
+
 	for _, r := range c.requests {
 		r.tries = nil
 		at := location{r.Host, r.URL}
 		c.byURL[at] = append(c.byURL[at], r)
 	}
+
 	for _, v := range c.visits {
 		switch r := numbered(c.requests, v.Header.Get(RequestField)); {
 		case r == nil, !c.isSame(v, r):
@@ -78,13 +87,15 @@ func newCrawl(l *Log, terms Terms) *crawl {
 	return c
 }
 
-// isSame reports whether v looks like r. The gateway's own requests copy the fields of a client's, so the number of r does not prove that.
+// isSame reports whether v looks like r. The number of r in v does not prove that, because the
+// gateway's own requests copy the header fields of a client's request.
 func (c *crawl) isSame(v *Visit, r *Request) bool {
 	return v.Method == r.Method && v.Host == r.Host && v.URL == r.URL && c.isPersonal(&v.Message) == c.isPersonal(&r.Message)
 }
 
-// isUnclear reports whether v, which looks like r, has come just when the client got its page. Over real sockets, a try that has lost
-// can arrive after that moment, and a control request for the same page can arrive before it.
+// isUnclear reports whether v, which looks like r, was sent at about the time when the client got
+// its page. Over real sockets, a try that another has overtaken can arrive after that moment, and a
+// control request for the same page can arrive before it.
 func (c *crawl) isUnclear(v *Visit, r *Request) bool {
 	if r.answer == nil || r.answer.rejected || c.isPersonal(&v.Message) || isResume(v) || c.isRefetch(v, r) {
 		return false
@@ -92,8 +103,9 @@ func (c *crawl) isUnclear(v *Visit, r *Request) bool {
 	return v.arrived.After(r.answer.arrived) && v.Sent.Sub(r.answered).Abs() < c.Slack
 }
 
-// mayBeOwnControl reports whether the URL of r can also be its control. That happens if a client has left and asked again, and the site
-// has served one of the two requests and rejected the other.
+// mayBeOwnControl reports whether v may be a control request that uses the URL of r itself. That
+// happens if a client has left and asked again, and the site has served one of the two requests and
+// rejected the other.
 func (c *crawl) mayBeOwnControl(v *Visit, r *Request) bool {
 	wasRejected := slices.ContainsFunc(r.tries, func(try *Visit) bool { return try.rejected && !try.left.After(v.Sent) })
 	if !wasRejected || v == r.answer || c.isPersonal(&v.Message) {
@@ -106,12 +118,13 @@ func (c *crawl) mayBeOwnControl(v *Visit, r *Request) bool {
 	})
 }
 
-// isTry reports whether v, which looks like r, was made for it.
+// isTry reports whether v, which looks like r, was sent as a try of r.
 func (c *crawl) isTry(v *Visit, r *Request) bool {
 	if r.answered.IsZero() || v == r.answer || v.Sent.Before(r.answered) || isResume(v) || c.isRefetch(v, r) {
 		return true
 	}
-	// A try that has lost can arrive after the response, and one whose client has left can go on.
+	// A try that another has overtaken can arrive after the response, and the gateway can keep
+	// trying after the client has left.
 	return r.status == 0 || c.isPersonal(&v.Message) && v.Sent.Sub(r.answered) < c.Slack
 }
 
@@ -147,7 +160,8 @@ func (c *crawl) hasSecret(text string) bool {
 	return slices.ContainsFunc(c.Secrets, func(secret string) bool { return strings.Contains(text, secret) })
 }
 
-// repeats reports whether the principal of r had got its URL in the minute before it asked.
+// repeats reports whether the principal of r had already been served the same URL in the minute
+// before it sent r.
 func (c *crawl) repeats(r *Request) bool {
 	return slices.ContainsFunc(c.byURL[location{r.Host, r.URL}], func(earlier *Request) bool {
 		age := r.asked.Sub(earlier.answered)

@@ -9,7 +9,8 @@ import (
 	"slices"
 )
 
-// Client returns a transport that records the requests which it passes to next. session is empty for a client without one.
+// Client returns a transport that records the requests which it passes to next. session is empty
+// for a client without a session.
 func (l *Log) Client(next http.RoundTripper, principal, session string) http.RoundTripper {
 	return &client{log: l, next: next, principal: principal, session: session}
 }
@@ -25,15 +26,18 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	number := c.log.Ask(Request{Message: messageOf(req), Principal: c.principal, Session: c.session})
 	req = req.Clone(req.Context())
 	req.Header.Set(RequestField, number)
+
 	resp, err := c.next.RoundTrip(req)
 	if err != nil {
 		c.log.Answer(number, 0, "")
 		return nil, err
 	}
+
 	c.log.Answer(number, resp.StatusCode, resp.Header.Get(VisitField))
 	if resp.Header.Get(MovedField) != "" {
 		c.log.Told(number)
 	}
+
 	resp.Body = &clientsBody{ReadCloser: resp.Body, log: c.log, visit: resp.Header.Get(VisitField)}
 	return resp, nil
 }
@@ -51,8 +55,9 @@ func (b *clientsBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// Site returns a handler that records the requests which it passes to next. exitOf returns Visit.Exit. A response in which
-// one write has one of the blockPages is a rejection, whatever its status.
+// Site returns a handler that records the requests which it passes to next. exitOf returns the
+// Visit.Exit of a request. A response counts as a rejection, whatever its status, if a single write
+// of its body contains one of the blockPages.
 func (l *Log) Site(next http.Handler, exitOf func(*http.Request) string, blockPages ...string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		number := l.Arrive(Visit{Message: messageOf(req), Exit: exitOf(req)})
@@ -63,7 +68,8 @@ func (l *Log) Site(next http.Handler, exitOf func(*http.Request) string, blockPa
 	})
 }
 
-// isRejection takes the status 0 for a request that has got no response.
+// isRejection reports whether a status counts as a rejection. The status 0 means that the request
+// got no response.
 func isRejection(status int) bool {
 	return status >= http.StatusInternalServerError || slices.Contains([]int{0, http.StatusForbidden, http.StatusTooManyRequests}, status)
 }
@@ -80,9 +86,10 @@ func messageOf(req *http.Request) Message {
 type statusWriter struct {
 	http.ResponseWriter
 	status int
-	// blocked says that the body has one of the blockPages.
+	// blockPages are the texts that mark a block page.
 	blockPages []string
-	blocked    bool
+	// blocked says that the body contains one of the blockPages.
+	blocked bool
 }
 
 // WriteHeader implements http.ResponseWriter.

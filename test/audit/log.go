@@ -1,9 +1,11 @@
-// Package audit checks a crawl against the gateway's promises, which are R55 to R61 and R68 of docs/reference/guarantees.md. It sees what the
-// clients have sent and got, what the sites have got, and the gateway's counts. It imports nothing of the gateway, so that a mistake in
-// a rule cannot hide itself.
+// Package audit checks a crawl against the gateway's promises, which are R55 to R61 and R68 of
+// docs/reference/guarantees.md. It sees what the clients have sent and got, what the sites have
+// got, and the gateway's counts. It imports nothing of the gateway, so that a mistake in a rule
+// cannot hide itself.
 //
-// A Log (log.go) records a crawl, in real or simulated time. http.go connects it to net/http. Log.Check finds out which request of a client
-// each visit belongs to (crawl.go), and then checks each promise (promises.go, ahead.go, sessions.go, principals.go and recovery.go).
+// A Log (log.go) records a crawl, in real or simulated time. http.go connects it to net/http.
+// Log.Check finds out which request of a client each visit belongs to (crawl.go), and then checks
+// each promise (promises.go, ahead.go, sessions.go, principals.go and recovery.go).
 package audit
 
 import (
@@ -13,7 +15,8 @@ import (
 	"time"
 )
 
-// RequestField carries the number of a client's request to the site, and VisitField the number of a visit to the client.
+// RequestField is the header field that carries the number of a client's request to the site.
+// VisitField carries the number of a visit back to the client.
 const (
 	RequestField = "X-Audit-Request"
 	VisitField   = "X-Audit-Visit"
@@ -35,12 +38,13 @@ type Request struct {
 	// Session is empty for a request without one.
 	Principal, Session string
 
-	// answered is when the head of the response arrived, or when the client gave up. It is zero until then.
+	// asked is when the client sent the request. answered is when the head of the response arrived,
+	// or when the client gave up, and is zero until then.
 	asked, answered time.Time
 	// status is 0 without a response. answer is the visit whose response the client got, or nil.
 	status int
 	answer *Visit
-	// told says that the response has said that the session has moved.
+	// told says that the response had the MovedField.
 	told bool
 	// tries are the visits that were made for the request, the earliest first.
 	tries []*Visit
@@ -51,10 +55,12 @@ type Visit struct {
 	Message
 	// Exit is equal for the visits through one fixed proxy, or through one ID of a vendor.
 	Exit string
-	// Sent is when the gateway began the try. If that is not known, Log.Arrive sets it to the time of the arrival.
+	// Sent is when the gateway began the try. If that is not known, Log.Arrive sets it to the time
+	// of the arrival.
 	Sent time.Time
 
-	// left is when the site finished its response, or noticed that the connection was closed. It is zero until then.
+	// left is when the site finished its response, or noticed that the connection was closed. It is
+	// zero until then.
 	arrived, left time.Time
 	// rejected says that the site has refused or failed the request.
 	rejected bool
@@ -68,7 +74,8 @@ type Log struct {
 	requests []*Request
 	visits   []*Visit
 	closed   bool
-	// failures has when connections through each exit have failed, and ends when each exit stops working.
+	// failures has the times at which connections through each exit have failed. ends has the time
+	// at which each exit stops working.
 	failures map[string][]time.Time
 	ends     map[string]time.Time
 	// statedEnd is the latest end of a limit or an outage that a site has stated.
@@ -77,7 +84,8 @@ type Log struct {
 	ahead []aheadEvent
 }
 
-// Close makes the Log ignore later visits and failures. A gateway that still runs can send more, so close the Log before reading the Counts.
+// Close makes the Log ignore later visits and failures. A gateway that still runs can send more, so
+// close the Log before reading the Counts.
 func (l *Log) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,7 +101,8 @@ func (l *Log) Ask(r Request) (number string) {
 	return strconv.Itoa(len(l.requests))
 }
 
-// Answer records the head of the response to a request. visit is the value of VisitField. The status is 0 if there is no response.
+// Answer records the head of the response to a request. visit is the value of VisitField. The
+// status is 0 if there is no response.
 func (l *Log) Answer(request string, status int, visit string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +112,8 @@ func (l *Log) Answer(request string, status int, visit string) {
 	r.answer = numbered(l.visits, visit)
 }
 
-// BodyEnded records that a client is done with the body of a response. visit is the value of VisitField.
+// BodyEnded records that a client is done with the body of a response. visit is the value of
+// VisitField.
 func (l *Log) BodyEnded(visit string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,8 +129,8 @@ func (l *Log) Told(request string) {
 	numbered(l.requests, request).told = true
 }
 
-// ConnectionFailed records that a connection through an exit is refused or begins to hang now, whatever its destination. An open connection
-// hangs if the proxy passes on nothing of a response.
+// ConnectionFailed records that a connection through an exit is refused or begins to hang now, whatever
+// its destination. An open connection counts as hanging if the proxy forwards no part of a response.
 func (l *Log) ConnectionFailed(exit string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,15 +167,18 @@ func (l *Log) Arrive(v Visit) (number string) {
 	if l.closed {
 		return ""
 	}
+
 	v.arrived = time.Now()
 	if v.Sent.IsZero() {
 		v.Sent = v.arrived
 	}
+
 	l.visits = append(l.visits, &v)
 	return strconv.Itoa(len(l.visits))
 }
 
-// Leave records that the site is done with a visit. A rejection is a block, a limit, a server error or a missing response, but not a 404.
+// Leave records that the site is done with a visit. A rejection is a block, a limit, a server error
+// or a missing response, but not a 404.
 func (l *Log) Leave(visit string, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// Counts are the requests that the gateways say they have sent, by the label reason of egress_gateway_sent_requests_total.
+// Counts are the numbers of requests that the gateways report as sent. The keys are the values of
+// the label "reason" of egress_gateway_sent_requests_total.
 type Counts map[string]int64
 
 // Breach is a promise that was not kept.
 type Breach struct { //nolint:errname // the docs and the benchmarks use this word
-	// Rule is as in docs/reference/guarantees.md.
+	// Rule is the number of the promise in docs/reference/guarantees.md, such as R55.
 	Rule string
 	// Times counts the cases, and Example describes the first.
 	Times   int
@@ -29,7 +30,8 @@ func (b *Breach) Error() string {
 // report notes one case of a breach.
 type report func(format string, values ...any)
 
-// Check returns a Breach for each promise that the crawl has broken, or nil. counts must have been read after the last visit.
+// Check returns a Breach for each promise that the crawl has broken, or nil. counts must have been
+// read after the last visit.
 func (l *Log) Check(terms Terms, counts Counts) error {
 	return errors.Join(l.CheckVisits(terms), CheckCounts(terms, counts, l))
 }
@@ -38,10 +40,11 @@ func (l *Log) Check(terms Terms, counts Counts) error {
 func (l *Log) CheckVisits(terms Terms) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	c := newCrawl(l, terms)
 	return errors.Join(
 		check("R55", c.healthySitesGetLittleElse, c.fewConnectionsAreUnused),
-		check("R56", c.ownRequestsAreNobodys),
+		check("R56", c.ownRequestsAreAnonymous),
 		check("R57", c.triesOverlapOnlyIfHarmless, c.errorsBeatNoRunningTry),
 		check("R58", c.ratesBind, c.maxTriesBinds),
 		check("R60", c.sessionsKeepTheirExits, c.movesAreTold),
@@ -50,7 +53,8 @@ func (l *Log) CheckVisits(terms Terms) error {
 	)
 }
 
-// CheckCounts is the rest of Check, which is R59. It takes the logs of all crawls that the gateways have served.
+// CheckCounts is the rest of Check, which is R59. It takes the logs of all crawls that the gateways
+// have served.
 func CheckCounts(terms Terms, counts Counts, logs ...*Log) error {
 	var sum tally
 	for _, l := range logs {
@@ -65,13 +69,14 @@ func check(rule string, parts ...func(report)) error {
 	for _, part := range parts {
 		part(b.add)
 	}
+
 	if b.Times == 0 {
 		return nil
 	}
 	return b
 }
 
-// Breaches returns those in the result of a check, or in several joined results.
+// Breaches returns the breaches in the result of a check, or in several joined results.
 func Breaches(err error) (all []*Breach) {
 	switch e := err.(type) { //nolint:errorlint // errors.As would find only the first
 	case *Breach:
@@ -98,6 +103,7 @@ func (c *crawl) healthySitesGetLittleElse(breach report) {
 	if !c.FlawlessProxies {
 		return
 	}
+
 	troubled := c.troubledHosts()
 	asked, own := map[account]int{}, map[account]int{}
 	for _, r := range c.requests {
@@ -106,11 +112,13 @@ func (c *crawl) healthySitesGetLittleElse(breach report) {
 			breach("%s%s has reached a healthy site %d times", r.Host, r.URL, len(r.tries))
 		}
 	}
+
 	for _, v := range slices.Concat(c.own, c.unclear) {
 		if !troubled[v.Host] && v.URL != robotsPath {
 			own[account{v.Host, c.principalOf(v)}]++
 		}
 	}
+
 	for a, n := range own {
 		if n > 10+asked[a]/20 {
 			breach("%s is healthy, and has got %d requests of the gateway's own beside %d of the clients", a.host, n, asked[a])
@@ -126,12 +134,14 @@ func (c *crawl) principalOf(v *Visit) string {
 	return ""
 }
 
-// troubledHosts returns those that have rejected a request, or have been slow. On a busy machine, only the client may see the delay.
+// troubledHosts returns the hosts that have rejected a request or have been slow. On a busy
+// machine, the delay may be visible only to the client.
 func (c *crawl) troubledHosts() map[string]bool {
 	troubled := map[string]bool{}
 	for _, v := range c.visits {
 		troubled[v.Host] = troubled[v.Host] || v.rejected || v.left.Sub(v.Sent) > prompt
 	}
+
 	for _, r := range c.requests {
 		if len(r.tries) > 0 && r.answered.Sub(r.tries[0].Sent) > prompt {
 			troubled[r.Host] = true
@@ -140,7 +150,7 @@ func (c *crawl) troubledHosts() map[string]bool {
 	return troubled
 }
 
-func (c *crawl) ownRequestsAreNobodys(breach report) {
+func (c *crawl) ownRequestsAreAnonymous(breach report) {
 	for _, v := range c.own {
 		if problem := c.problemOfOwn(v); problem != "" {
 			breach("the gateway's own request for %s%s through %s %s", v.Host, v.URL, v.Exit, problem)
@@ -148,7 +158,8 @@ func (c *crawl) ownRequestsAreNobodys(breach report) {
 	}
 }
 
-// problemOfOwn says why the gateway must not have sent v on its own. It is empty if there is no reason.
+// problemOfOwn says why the gateway was not allowed to send v on its own. It returns "" if v was
+// allowed.
 func (c *crawl) problemOfOwn(v *Visit) string {
 	url, hasControlPath := withoutCacheBuster(v.URL), c.ControlPath != "" && v.Host == c.Host
 	switch {
@@ -163,6 +174,7 @@ func (c *crawl) problemOfOwn(v *Visit) string {
 	case url == "/":
 		return ""
 	}
+
 	use := c.useOf(v, url)
 	switch {
 	case !use.fetched:
@@ -178,7 +190,7 @@ func (c *crawl) problemOfOwn(v *Visit) string {
 // use says how the clients had used a URL by the time of a visit.
 type use struct {
 	fetched, repeated bool
-	// These hold if they do for any client that has fetched it.
+	// Each of these is true if it is true for at least one request that has fetched the URL.
 	anonymous, withoutSession, throughSameExit bool
 }
 
@@ -188,6 +200,7 @@ func (c *crawl) useOf(v *Visit, url string) (u use) {
 		if age > c.Slack && age < time.Minute && c.repeats(r) {
 			u.repeated = true
 		}
+
 		for _, try := range r.tries {
 			if try.rejected || try.Sent.After(v.Sent) || r.Method != http.MethodGet {
 				continue
@@ -201,8 +214,9 @@ func (c *crawl) useOf(v *Visit, url string) (u use) {
 	return u
 }
 
-// leastPatience is how long a request with cookies or a random URL must have been at the site before another try joins it.
-const leastPatience = 10 * time.Second
+// minWaitBeforeOverlap is how long a request with cookies or a random URL must have waited before a
+// second try may run at the same time as the first.
+const minWaitBeforeOverlap = 10 * time.Second
 
 func (c *crawl) triesOverlapOnlyIfHarmless(breach report) {
 	for _, r := range c.requests {
@@ -219,7 +233,8 @@ func (c *crawl) triesOverlapOnlyIfHarmless(breach report) {
 	}
 }
 
-// problemOfOverlap says why two tries of r must not have met at the site. It is empty if they have not, or may.
+// problemOfOverlap says why two tries of r were not allowed to be at the site at the same time. It
+// returns "" if they did not overlap, or were allowed to.
 func (c *crawl) problemOfOverlap(r *Request, earlier, later *Visit) string {
 	switch {
 	case !c.overlaps(earlier, later) && !c.overlaps(later, earlier):
@@ -230,7 +245,7 @@ func (c *crawl) problemOfOverlap(r *Request, earlier, later *Visit) string {
 		return "repeats a URL"
 	case r.Session != "":
 		return "keeps its exit"
-	case (c.isPersonal(&r.Message) || isRandom(r.URL)) && later.Sent.Sub(r.asked) < leastPatience:
+	case (c.isPersonal(&r.Message) || isRandom(r.URL)) && later.Sent.Sub(r.asked) < minWaitBeforeOverlap:
 		return fmt.Sprintf("has cookies or a random URL, and had waited only %v", later.Sent.Sub(r.asked))
 	}
 	return ""
@@ -243,7 +258,8 @@ func (c *crawl) errorsBeatNoRunningTry(breach report) {
 		}
 		for _, first := range r.tries {
 			wasRunning := c.overlaps(first, r.answer) && !first.left.Before(r.answer.left)
-			// A first try that has lost is cancelled when the client gets its response, and no sooner.
+			// A first try that the second has overtaken is cancelled when the client gets its
+			// response, and no sooner.
 			if r.answer.Sent.Sub(first.Sent) > c.Slack && wasRunning && r.answered.Sub(r.answer.left) < prompt {
 				breach("the client of %s%s got the %d of a second try while the first was running", r.Host, r.URL, r.status)
 			}
@@ -255,13 +271,15 @@ func (c *crawl) ratesBind(breach report) {
 	var all []*Visit
 	byExit := map[string][]*Visit{}
 	for _, v := range c.visits {
-		// A page waits for the Crawl-delay after its turn under a rate, so it can arrive together with a robots.txt, which is exempt.
+		// A page waits for the Crawl-delay after a rate limit has released it, so it can arrive
+		// together with a robots.txt, which is exempt from the delay.
 		if v.Host != c.Host || c.CrawlDelay > 0 && v.URL == robotsPath {
 			continue
 		}
 		all = append(all, v)
 		byExit[v.Exit] = append(byExit[v.Exit], v)
 	}
+
 	c.checkRate("the total rate", all, c.Total, breach)
 	c.checkRate("the Crawl-delay", all, c.CrawlDelay, breach)
 	for exit, visits := range byExit {
@@ -269,10 +287,12 @@ func (c *crawl) ratesBind(breach report) {
 	}
 }
 
-// turnRounding is by how much a turn can be early, because the operator gives it out in whole milliseconds.
+// turnRounding is how early a paced request can be sent, because the operator schedules requests in
+// whole milliseconds.
 const turnRounding = 2 * time.Millisecond
 
-// checkRate finds the visits that have come too soon after the earlier ones. A visit that was delayed on its way does not count against the next.
+// checkRate finds the visits that have come too soon after the earlier ones. A visit that was
+// delayed on its way does not count against the next.
 func (c *crawl) checkRate(name string, visits []*Visit, interval time.Duration, breach report) {
 	var due time.Time
 	for _, v := range visits {
@@ -286,11 +306,13 @@ func (c *crawl) checkRate(name string, visits []*Visit, interval time.Duration, 
 	}
 }
 
-// maxTriesBinds needs flawless proxies, because a site cannot see that its response was lost.
+// maxTriesBinds checks that no URL got more tries than maxTries. It needs flawless proxies, because
+// a site cannot see that its response was lost.
 func (c *crawl) maxTriesBinds(breach report) {
 	if c.MaxTries == 0 || !c.FlawlessProxies {
 		return
 	}
+
 	doubtful := c.doubtfulExits()
 	for _, r := range c.requests {
 		if r.Host != c.Host || !c.alwaysFails(r.Host, r.URL) {
@@ -303,12 +325,14 @@ func (c *crawl) maxTriesBinds(breach report) {
 	}
 }
 
-// doubtfulExits returns those that were never served, or were rejected for anything but a client's URL that always fails.
+// doubtfulExits returns the exits that were never served, or were rejected for anything other than
+// a client's URL that always fails.
 func (c *crawl) doubtfulExits() map[string]bool {
 	served, doubtful := map[string]bool{}, map[string]bool{}
 	for _, v := range c.visits {
 		served[v.Exit] = served[v.Exit] || !v.rejected
 	}
+
 	for _, v := range c.visits {
 		if !served[v.Exit] || v.rejected && !c.alwaysFails(v.Host, v.URL) {
 			doubtful[v.Exit] = true
@@ -329,21 +353,25 @@ func (c *crawl) alwaysFails(host, url string) bool {
 type tally struct {
 	// reached counts the requests with at least one try.
 	requests, reached int
-	// visits counts those of all kinds, and own includes robots.
+	// visits counts the visits of all kinds. own includes the requests for robots.txt, which robots
+	// counts.
 	visits, tries, own, robots int
 }
 
 func (t *tally) add(l *Log, terms Terms) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	c := newCrawl(l, terms)
 	t.requests += len(c.requests)
 	t.visits += len(c.visits)
 	t.own += len(c.own)
+
 	for _, r := range c.requests {
 		t.reached += min(len(r.tries), 1)
 		t.tries += len(r.tries)
 	}
+
 	for _, v := range c.own {
 		if v.URL == robotsPath {
 			t.robots++
@@ -351,7 +379,8 @@ func (t *tally) add(l *Log, terms Terms) {
 	}
 }
 
-// isCounted allows a count to be too high, because a request that was sent need not arrive.
+// isCounted checks that the gateways have counted every request that a site has received. A count
+// may be too high, because a request that was sent need not arrive.
 func (t *tally) isCounted(counts Counts, breach report) {
 	first := counts["first"]
 	tries := first + counts["retry"] + counts["second_try"] + counts["resume"]
@@ -361,11 +390,13 @@ func (t *tally) isCounted(counts Counts, breach report) {
 			breach("the sites have received %d %s, and the gateway has counted %d", received, what, counted)
 		}
 	}
+
 	atLeast("first tries", first, t.reached)
 	atLeast("tries", tries, t.tries)
 	atLeast("control requests and page checks", own, t.own-t.robots)
 	atLeast("requests of the gateway's own", own+counts["robots"], t.own)
 	atLeast("requests in all", tries+own+counts["robots"], t.visits)
+
 	if first > int64(t.requests) {
 		breach("the clients have sent %d requests, and the gateway has counted %d first tries", t.requests, first)
 	}

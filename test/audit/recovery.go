@@ -6,21 +6,24 @@ import (
 )
 
 const (
-	// A learned rate or a pause ends recoveryTime after a site's last rejection, or slowRecoveryTime if Terms.Punishes is set.
+	// A learned rate or a pause ends recoveryTime after a site's last rejection, or
+	// slowRecoveryTime if Terms.Punishes is set.
 	recoveryTime, slowRecoveryTime = 10 * time.Minute, time.Hour
-	// A repeated closure of at least longClosure extends that to timesClosure times its length and
-	// slowestTest, up to slowRecoveryTime.
+	// If a site closes an exit again for at least longClosure, the rate may last for timesClosure
+	// times the length of that closure plus slowestTest, up to slowRecoveryTime.
 	longClosure, timesClosure, slowestTest = 90 * time.Second, 20, 5 * time.Minute
 	// promptStart is how soon a request that nothing delays is sent.
 	promptStart = 250 * time.Millisecond
 )
 
-// recoveredAt returns from when on nothing may delay a request for the host. It is zero if the host has rejected nothing.
+// recoveredAt returns the time after which nothing may delay a request for the host. It is zero if
+// the host has rejected nothing.
 func (c *crawl) recoveredAt() time.Time {
 	wait := max(recoveryTime, c.longestHold())
 	if c.Punishes {
 		wait = slowRecoveryTime
 	}
+
 	var closedSince, lastRejection time.Time
 	for _, v := range c.visits {
 		switch {
@@ -33,6 +36,7 @@ func (c *crawl) recoveredAt() time.Time {
 			closedSince = time.Time{}
 		}
 	}
+
 	if lastRejection.IsZero() {
 		return time.Time{}
 	}
@@ -66,7 +70,7 @@ func (c *crawl) longestHold() (longest time.Duration) {
 	return longest
 }
 
-// holdAfter takes the length of a repeated closure.
+// holdAfter returns for how long a rate may be kept after a repeated closure of that length, or 0.
 func (c *crawl) holdAfter(closure time.Duration) time.Duration {
 	switch {
 	case c.StatesQuota:
@@ -77,7 +81,8 @@ func (c *crawl) holdAfter(closure time.Duration) time.Duration {
 	return 0
 }
 
-// delaysEnd judges only the end of a crawl, after the site's last rejection. Stated rates and failing proxies may delay a request at any time.
+// delaysEnd checks that no request is delayed once the site has recovered from its last rejection.
+// It skips crawls with stated rates or failing proxies, which may delay a request at any time.
 func (c *crawl) delaysEnd(breach report) {
 	if !c.FlawlessProxies || c.Total > 0 || c.PerExit > 0 || c.CrawlDelay > 0 {
 		return
@@ -86,10 +91,12 @@ func (c *crawl) delaysEnd(breach report) {
 	if recovered.IsZero() {
 		return
 	}
+
 	for _, r := range c.requests {
 		if r.Host != c.Host || r.asked.Before(recovered) {
 			continue
 		}
+
 		sent := r.answered
 		if len(r.tries) > 0 {
 			sent = r.tries[0].Sent

@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// askLate makes a request after that time, which the gateway holds for a second.
+// askLate waits for the time after, and then makes a request that the gateway holds for a second.
 func (c *crawl) askLate(after time.Duration) {
 	c.terms.Host = host
 	c.terms.FlawlessProxies = true
-	pass(after)
+	advance(after)
 	r := c.ask("/late")
-	pass(time.Second)
+	advance(time.Second)
 	r.finish("a", http.StatusOK)
 }
 
 // closeFor has the site reject a request, and serve the next one through the same exit after d.
 func (c *crawl) closeFor(d time.Duration) {
 	c.ask("/rejected").finish("a", http.StatusForbidden)
-	pass(d)
+	advance(d)
 	c.ask("/served").finish("a", http.StatusOK)
 }
 
@@ -62,7 +62,7 @@ func TestCheck_NothingDelaysARequestOnceTheSiteHasRecovered(t *testing.T) {
 		},
 		"as long as the site was closed": func(c *crawl, bad bool) {
 			c.ask("/1").finish("a", http.StatusForbidden)
-			pass(30 * time.Minute)
+			advance(30 * time.Minute)
 			c.ask("/2").finish("a", http.StatusForbidden)
 			c.ask("/3").finish("a", http.StatusOK)
 			c.askLate(pick(bad, 31*time.Minute, 29*time.Minute))

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// An exit counts as broken if failuresToBreak of its connections have failed within failureWindow. One failure is chance.
+	// An exit counts as broken if failuresToBreak of its connections have failed within
+	// failureWindow. A single failure can be chance.
 	failuresToBreak, failureWindow = 2, time.Minute
 	// longestCooldown is for how long a rejection can explain a move.
 	longestCooldown = time.Hour
@@ -32,13 +33,15 @@ func (c *crawl) sessions() map[session][]*Request {
 // move is the last visit of a session through one exit, and its first through the next.
 type move struct{ from, to *Visit }
 
-// movesOf ignores a visit through an exit that the session has left, because a request can still be on its way through that exit.
+// movesOf returns the moves of one session. It ignores a visit through an exit that the session has
+// already left, because a request can still be in flight through that exit.
 func movesOf(requests []*Request) (moves []move) {
 	var visits []*Visit
 	for _, r := range requests {
 		visits = append(visits, r.tries...)
 	}
 	slices.SortStableFunc(visits, func(a, b *Visit) int { return a.Sent.Compare(b.Sent) })
+
 	var last *Visit
 	used := map[string]bool{}
 	for _, v := range visits {
@@ -64,7 +67,8 @@ func (c *crawl) sessionsKeepTheirExits(breach report) {
 	}
 }
 
-// wasBroken looks back further than failureWindow, because a session can wait for its next exit.
+// wasBroken reports whether the exit counted as broken at that time. It looks back further than
+// failureWindow, because a session can wait for its next exit.
 func (c *crawl) wasBroken(exit string, at time.Time) bool {
 	const longestWait = 5 * time.Minute
 	failed := c.failures[exit]
@@ -81,13 +85,16 @@ func (c *crawl) hadEnded(exit string, at time.Time) bool {
 	if end, known := c.ends[exit]; known && !end.After(at) {
 		return true
 	}
-	// The ID is older than its first visit, by as long as its first request has waited and taken to connect.
+
+	// A vendor's ID is older than its first visit, by the time that its first request spent waiting
+	// and connecting.
 	const firstRequest = time.Minute
 	first := c.visits[slices.IndexFunc(c.visits, func(v *Visit) bool { return v.Exit == exit })]
 	return c.IDLifetime > 0 && at.Sub(first.Sent) >= c.IDLifetime-firstRequest
 }
 
-// wasRejected reports whether a host for which the session has made a request of its own had rejected the exit, for any client.
+// wasRejected reports whether the exit had been rejected, for any client, by a host that the
+// session has requested other than as a third party of a page.
 func (c *crawl) wasRejected(exit string, at time.Time, requests []*Request) bool {
 	return slices.ContainsFunc(c.visits, func(v *Visit) bool {
 		age := at.Sub(v.arrived)
@@ -98,12 +105,14 @@ func (c *crawl) wasRejected(exit string, at time.Time, requests []*Request) bool
 	})
 }
 
-// isThirdParty reports whether a browser has sent the fields for a part of another site's page.
+// isThirdParty reports whether the header fields show a browser's request for a part of another
+// site's page.
 func isThirdParty(h http.Header) bool {
 	return h.Get("Sec-Fetch-Site") == "cross-site" && h.Get("Sec-Fetch-Dest") != "document"
 }
 
-// movesAreTold expects the MovedField in a response between the last visit through the old exit and the first response through the new one.
+// movesAreTold checks that each move is reported to the client. The MovedField must be in a
+// response between the last visit through the old exit and the first response through the new one.
 func (c *crawl) movesAreTold(breach report) {
 	for s, requests := range c.sessions() {
 		for _, m := range movesOf(requests) {
@@ -116,7 +125,8 @@ func (c *crawl) movesAreTold(breach report) {
 	}
 }
 
-// firstAnsweredThrough returns the request whose response was the first to come through the exit, or nil.
+// firstAnsweredThrough returns the request whose response was the first to come through the exit,
+// or nil.
 func firstAnsweredThrough(exit string, requests []*Request) (first *Request) {
 	for _, r := range requests {
 		if r.answer == nil || r.answer.Exit != exit {
@@ -129,7 +139,8 @@ func firstAnsweredThrough(exit string, requests []*Request) (first *Request) {
 	return first
 }
 
-// mayHaveTold also accepts a request whose client has left, because the gateway can have put the field into its response.
+// mayHaveTold reports whether the response to r may have reported the move m. It also accepts a
+// request whose client has left, because the gateway may have put the field into that response.
 func (c *crawl) mayHaveTold(r *Request, m move, first *Request) bool {
 	hasLeft := r.status == 0 && slices.ContainsFunc(r.tries, func(v *Visit) bool { return v.Exit == m.to.Exit })
 	isInTime := !r.answered.Before(m.from.Sent) && r.answered.Sub(first.answered) <= c.Slack

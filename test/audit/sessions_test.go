@@ -13,7 +13,8 @@ func (c *crawl) askInSession(url string, fields ...string) request {
 	return request{&c.Log, m, c.Ask(audit.Request{Message: m, Session: "s"})}
 }
 
-// moveAfter gets a page of a session through one exit, lets something happen, and gets the next through another exit.
+// moveAfter gets a page of a session through one exit, lets something happen, and gets the next
+// through another exit.
 func (c *crawl) moveAfter(happen func()) {
 	c.askInSession("/1").finish("a", http.StatusOK)
 	happen()
@@ -32,7 +33,7 @@ func TestCheck_ASessionKeepsItsExit(t *testing.T) {
 		"nor are two that lie far apart": func(c *crawl, bad bool) {
 			c.moveAfter(func() {
 				c.ConnectionFailed("a")
-				pass(pick(bad, 2*time.Minute, time.Second))
+				advance(pick(bad, 2*time.Minute, time.Second))
 				c.ConnectionFailed("a")
 			})
 		},
@@ -41,7 +42,7 @@ func TestCheck_ASessionKeepsItsExit(t *testing.T) {
 		},
 		"an ID expires": func(c *crawl, bad bool) {
 			c.terms.IDLifetime = 5 * time.Minute
-			c.moveAfter(func() { pass(pick(bad, time.Minute, 5*time.Minute)) })
+			c.moveAfter(func() { advance(pick(bad, time.Minute, 5*time.Minute)) })
 		},
 		"the rejection of another client counts only for the same exit": func(c *crawl, bad bool) {
 			c.moveAfter(func() { c.ask("/other").finish(pick(bad, "c", "a"), http.StatusForbidden) })
