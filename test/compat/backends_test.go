@@ -32,13 +32,16 @@ func TestProviders_RecognizeStoredInstances(t *testing.T) {
 		state := filepath.Join(t.TempDir(), "state")
 		must(t, os.CopyFS(state, os.DirFS(r.file("local-state"))))
 		must(t, os.Chmod(state, 0o700))
-		self, err := os.Executable() // the provider wants a program, and runs none here
+
+		self, err := os.Executable() // The provider needs the path of a program, but runs none here.
 		must(t, err)
 		config := strings.NewReplacer("/var/lib/egress-proxies", state, "/usr/local/bin/egress-proxy", self, "http://127.0.0.1:8080", cloudOf(t, r)).
 			Replace(read(t, r.file("providers.yaml")))
+
 		factories := map[string]registry.Factory{local.Type: local.New, gcp.Type: gcp.Settings{}.New}
 		entries, err := registry.Parse([]byte(config), registry.Types(factories))
 		must(t, err)
+
 		providers, err := registry.Build(t.Context(), entries, factories, registry.BuildOptions{
 			Owner: r.owner(t), Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: time.Minute}, Timers: clock.RealClock{},
 		})
@@ -61,13 +64,16 @@ func TestProviders_RecognizeStoredInstances(t *testing.T) {
 					h.Type == gcp.Type && (got.State != want.State || got.Port != want.Port) {
 					t.Errorf("stored %+v\nGet returns %+v", want, got)
 				}
+
 				if _, err := os.Stat(filepath.Join(state, path.Base(want.ID)+".auth")); err == nil {
-					// This fails if the provider has forgotten that the instance was created with credentials.
+					// This fails if the provider has forgotten that the instance was created with
+					// credentials.
 					must(t, h.Provider.(provider.CredentialUpdater).UpdateCredentials(t.Context(), ref, provider.Credentials{Username: "a", Password: "b", Revision: "2"}))
 				}
 				must(t, h.Provider.Delete(t.Context(), ref))
 			}
 		}
+
 		if left, err := os.ReadDir(state); err != nil || len(left) > 0 {
 			t.Errorf("deleting the stored instances left %v, %v", left, err)
 		}
@@ -79,6 +85,7 @@ func cloudOf(t *testing.T, r release) string {
 	emulator, err := gcpemulator.New(gcpemulator.Options{}).Listen(t.Context(), "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { must(t, emulator.Close()) })
+
 	sdk, err := compute.NewService(t.Context(), option.WithEndpoint(emulator.URL+"/compute/v1/"), option.WithoutAuthentication())
 	must(t, err)
 	for _, vm := range decode[[]compute.Instance](t, r.file("gcp-vms.yaml")) {
@@ -120,10 +127,12 @@ func TestTokenFileOfEpx_GrantsWhatItGranted(t *testing.T) {
 	eachRelease(t, "epx-tokens.yaml", func(t *testing.T, r release) {
 		tokens, err := tokenfile.Load(r.file("epx-tokens.yaml"), "", clock.RealClock{}, logr.Discard())
 		must(t, err)
+
 		got := map[string]server.Principal{}
 		for _, entry := range decode[struct{ Tokens []object }](t, r.file("epx-tokens.yaml")).Tokens {
 			got[at[string](entry, "name")], _ = tokens.Principal(sha256.Sum256([]byte(at[string](entry, "token"))))
 		}
+
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the principals of the tokens (-want +got):\n%s", diff)
 		}

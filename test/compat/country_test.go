@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// The sample has proxies that state no country, and two that state another than the observed one.
+// The sample has proxies that state no country, and two whose stated country differs from the
+// observed one.
 func TestObservedCountry_SelectsBeforeTheFirstProbeAfterAnUpgrade(t *testing.T) {
 	const sample = release("testdata/stored/056d6092")
 	store := fleet.NewStore()

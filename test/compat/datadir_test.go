@@ -18,6 +18,7 @@ func TestSavedFlags_AreReadWhole(t *testing.T) {
 	eachRelease(t, "flags.json", func(t *testing.T, r release) {
 		var stored struct{ Flags standalone.Flags }
 		must(t, json.Unmarshal([]byte(read(t, r.file("flags.json"))), &stored))
+
 		got, err := standalone.Dir(r).SavedFlags()
 		must(t, err)
 		if diff := cmp.Diff(stored.Flags, got); diff != "" {
@@ -31,11 +32,13 @@ func TestSavedImport_IsReadWhole(t *testing.T) {
 		stored := read(t, r.file("saved-import.json"))
 		_, err := importer.Restore([]byte(stored), nil, sampleTime())
 		must(t, err)
+
 		// Moving the data directory writes the import again, which shows every field that was read.
 		move := strings.NewReplacer("/srv/epx", "/moved").Replace
 		var want, got object
 		must(t, json.Unmarshal([]byte(move(stored)), &want))
 		must(t, json.Unmarshal(importer.MoveSaved([]byte(stored), move), &got))
+
 		if lost := missing("the import", want, got); lost != "" {
 			t.Error(lost)
 		}
@@ -52,6 +55,7 @@ func TestLogOfEvents_IsReadWhole(t *testing.T) {
 			host := columns[1]
 			newestFirst[host] = append(newestFirst[host], attention.Event{At: when, Host: host, Text: columns[2]})
 		}
+
 		for host, want := range newestFirst {
 			got, err := attention.ReadEvents([]string{r.file("events.log")}, host, len(want)+1)
 			must(t, err)
@@ -76,7 +80,7 @@ func TestReceiver_WriteSample(t *testing.T) {
 	must(t, standalone.Dir(*samples).SaveReceiver(acceptedByReceiver(t)))
 }
 
-// A URL that is not recognized would get another test message after the upgrade.
+// If the saved URL were not recognized, it would get another test message after the upgrade.
 func TestReceiver_IsRecognized(t *testing.T) {
 	eachRelease(t, "notifications.json", func(t *testing.T, r release) {
 		if got, want := standalone.Dir(r).Receiver(), acceptedByReceiver(t); got != want {

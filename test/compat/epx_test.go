@@ -50,6 +50,7 @@ func epxCommands(*testing.T) (out []string) {
 		help, _ := epx(append(strings.Fields(command)[1:], "--help")...)
 		_, help, _ = strings.Cut(help, "Usage:\n")
 		out = append(out, command)
+
 		for section := range strings.SplitSeq(help, "\n\n") {
 			switch title, body, _ := strings.Cut(section, ":\n"); title {
 			case "Examples", "Global Flags":
@@ -76,40 +77,48 @@ func epxCommands(*testing.T) (out []string) {
 			}
 		}
 	}
+
 	walk("epx")
 	return out
 }
 
-// serveAPI points epx at a real API, which has the leases of the samples, a failed probe, some usage and a CA.
+// serveAPI points epx at a real API server, which has the leases of the samples, a failed probe,
+// some usage and a CA.
 func serveAPI(t *testing.T) {
 	l := startLedger(t, nil, 0)
 	l.fill()
 	slow := l.fleet.Get(named("slow"))
 	l.fleet.SetFailure(slow.Key, slow.Subject(), fleet.Failure{Reason: "Timeout", Message: "the probe has timed out"})
+
 	archive := usage.NewArchive(l.clock, logr.Discard())
 	archive.Loaded()
 	archive.Add(principal, site, "crawl/pool/own", figures(1))
+
 	certificate, key, err := authority.Generate(sampleTime())
 	must(t, err)
 	ca, err := authority.Parse(certificate, key)
 	must(t, err)
+
 	s, err := server.New(server.Options{
 		Token: "token", Fleet: l.fleet, Ledger: l.Ledger, Clock: l.clock, Usage: usage.New(l.clock),
 		Gateway: server.GatewayOptions{Token: "token-of-the-gateways", URL: "http://gateway.test:3128"},
 		Archive: archive, Activity: usage.NewActivity(l.clock), Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 	})
 	must(t, err)
+
 	listener := s.Listener("127.0.0.1:0", nil)
 	background(t, listener.Start)
 	address, err := listener.Addr(t.Context())
 	must(t, err)
+
 	t.Setenv("EGRESS_API", "http://"+address.String())
 	t.Setenv("EPX_DATA_DIR", t.TempDir())
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	t.Setenv("DISCOVERY_TOKEN", "token")
 }
 
-// epxOutput lists the exit codes and JSON fields of commands against a real API. test/upgrade covers the commands that need epx up.
+// epxOutput lists the exit codes and JSON fields of commands against a real API. test/upgrade
+// covers the commands that need epx up.
 func epxOutput(t *testing.T) (out []string) {
 	serveAPI(t)
 	for _, command := range []string{
@@ -136,17 +145,20 @@ func epxOutput(t *testing.T) (out []string) {
 			out = append(out, fieldsOf("epx "+command+": ", value)...)
 		}
 	}
+
 	table, _ := epx("usage", "--since", "2020-01-01", "-o", "csv")
 	header, _, _ := strings.Cut(table, "\n")
 	for i, column := range strings.Split(header, ",") {
 		out = append(out, fmt.Sprintf("epx usage -o csv: column %d is %s", i+1, column))
 	}
+
 	presets, _ := epx("get", "presets", "-o", "json")
 	var all []struct{ Name string }
 	must(t, json.Unmarshal([]byte(presets), &all))
 	for _, preset := range all {
 		out = append(out, "epx create vendor --preset "+preset.Name)
 	}
+
 	return slices.Concat(out, epxReports(t), runVariables(t))
 }
 
@@ -164,7 +176,8 @@ func runVariables(t *testing.T) (out []string) {
 	return out
 }
 
-// epxReports lists the JSON fields that only traffic through a gateway or a cloud would fill, from the types that the commands print.
+// epxReports lists the JSON fields that only traffic through a gateway, or a cloud, would fill. It
+// reads them from the types that the commands print.
 func epxReports(t *testing.T) (out []string) {
 	for command, printed := range map[string]any{
 		"top": api.Activity{}, "requests": []api.RecentRequest{}, "doctor --compare": compare.Report{}, "doctor --provider": cloudcheck.Report{},
@@ -172,6 +185,7 @@ func epxReports(t *testing.T) (out []string) {
 	} {
 		out = append(out, encoded("epx "+command+" prints ", reflect.TypeOf(printed))...)
 	}
+
 	// The fields of a Budget are recorded with its CRD.
 	out = slices.DeleteFunc(out, func(line string) bool { return strings.HasPrefix(line, "epx status prints .budgets[].") })
 	for _, value := range []any{
@@ -186,9 +200,12 @@ func epxReports(t *testing.T) (out []string) {
 	} {
 		out = append(out, fmt.Sprint("epx run prints the value ", value))
 	}
+
 	out = append(out, fmt.Sprint("epx run prints the version ", summary.Version),
 		fmt.Sprint("epx run --max-lost: exits with ", exit.TooManyLost), fmt.Sprint("epx run --give-up-after: exits with ", exit.GaveUp))
-	// The results of an entry and of its site are not exported.
+
+	// The constants for the result of a list's entry and of its site are not exported, so they are
+	// read from the source.
 	for _, m := range matches(t, "internal/cli/cmd/check/*.go", `(?m)^\t\w+ +(?:state|treatment) += "(\w+)"`) {
 		out = append(out, "epx check prints the value "+m[1])
 	}
@@ -222,22 +239,26 @@ type imported struct {
 	Secrets   []corev1.Secret
 }
 
-// repeat runs the import in a cluster that has the given objects, and returns its summary and the objects afterwards.
+// repeat runs the import in a cluster that has the given objects, and returns its summary and the
+// objects afterwards.
 func (i imported) repeat(t *testing.T, proxies []v1alpha1.Proxy, secrets []corev1.Secret) imported {
 	scheme := runtime.NewScheme()
 	must(t, corev1.AddToScheme(scheme))
 	must(t, v1alpha1.AddToScheme(scheme))
 	proxyList, secretList := &v1alpha1.ProxyList{Items: proxies}, &corev1.SecretList{Items: secrets}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithLists(proxyList.DeepCopy(), secretList.DeepCopy()).Build()
+
 	var list importer.Import
 	flags := pflag.NewFlagSet("import", pflag.ContinueOnError)
 	list.Register(flags)
 	must(t, flags.Parse(i.Arguments))
+
 	var stdout bytes.Buffer
 	must(t, list.Run(t.Context(), importer.Env{
 		Kube:   func(context.Context) (client.Client, string, error) { return c, "default", nil },
 		Output: "json", Stdin: strings.NewReader(i.List), Stdout: &stdout, Stderr: io.Discard,
 	}, flags.Args()))
+
 	var result imported
 	must(t, json.Unmarshal(stdout.Bytes(), &result.Summary))
 	proxyList, secretList = &v1alpha1.ProxyList{}, &corev1.SecretList{}
@@ -247,7 +268,8 @@ func (i imported) repeat(t *testing.T, proxies []v1alpha1.Proxy, secrets []corev
 	return result
 }
 
-// identities returns what later imports and users' scripts recognize the objects by.
+// identities returns the names, labels and annotations by which later imports and users' scripts
+// recognize the objects.
 func (i imported) identities() map[string][]map[string]string {
 	out := map[string][]map[string]string{}
 	for _, p := range i.Proxies {
@@ -266,9 +288,11 @@ func TestImport_KeepsTheNamesAndObjectsOfARelease(t *testing.T) {
 		if diff := cmp.Diff(stored.identities(), first.identities()); diff != "" {
 			t.Errorf("the same list gives other objects (-release +now):\n%s", diff)
 		}
+
 		if lost := missing("the summary", stored.Summary, first.Summary); lost != "" {
 			t.Error(lost)
 		}
+
 		again := stored.repeat(t, stored.Proxies, stored.Secrets)
 		if at[float64](again.Summary, "proxies", "unchanged") != float64(len(stored.Proxies)) || len(again.Secrets) != len(stored.Secrets) {
 			t.Errorf("importing over the release's objects changes them: %v", again.Summary)

@@ -26,22 +26,26 @@ func gatewayFlags(*testing.T) []string {
 	return flagsIn(help.String())
 }
 
-// gatewayNames reads the gateway's reference. Its table of metrics is generated. The other tables are not, so a key, code or header
-// counts only if the source has it too. The gateway's own tests check what each does.
+// gatewayNames lists the names in the gateway's reference pages. Their table of metrics is
+// generated. The other tables are not, so a key, code or header counts only if the source has it
+// too. The gateway's own tests check what each name does.
 func gatewayNames(t *testing.T) (out []string) {
 	const reference = "docs/reference/gateway/*.md"
 	code := source(t, "internal/dataplane") + source(t, "internal/crawl/message") + source(t, "internal/crawl/gatewayapi")
 	add := func(kind, name string) {
-		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) { // a struct tag does not count
+		// A struct tag does not count.
+		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) {
 			out = append(out, kind+" "+name)
 		}
 	}
+
 	for _, m := range matches(t, reference, "(?m)^\\| (?:Any other key, or )?`([a-z]+\\.?)(?:KEY)?` \\|") {
 		add("user name key", m[1])
 	}
 	for _, m := range matches(t, reference, "`(inspect|mirror|cache|pin/|run/)(?:NAMESPACE/NAME|ID)?`") {
 		add("user name word", m[1])
 	}
+
 	for _, row := range matches(t, reference, `(?m)^\| ([0-9, ]+) \|([^|]+)\|`) {
 		for status := range strings.SplitSeq(row[1], ", ") {
 			for _, name := range regexp.MustCompile(`\w+`).FindAllString(row[2], -1) {
@@ -49,9 +53,11 @@ func gatewayNames(t *testing.T) (out []string) {
 			}
 		}
 	}
+
 	for _, m := range matches(t, reference, "`([A-Z][a-z]*(?:-[A-Z][a-z]+)+)`") {
 		add("header", m[1])
 	}
+
 	for _, m := range matches(t, reference, "(?m)^\\| `(egress_gateway_\\w+)` \\|") {
 		out = append(out, "metric "+m[1])
 	}
@@ -69,6 +75,7 @@ func gatewayProtocol(t *testing.T) (out []string) {
 	} {
 		out = append(out, encoded(name+" ", reflect.TypeOf(message))...)
 	}
+
 	for _, value := range []any{
 		gatewayapi.WatchPath, gatewayapi.LeasePath, gatewayapi.ReportPath, gatewayapi.Heartbeat, gatewayapi.Other,
 		gatewayapi.NothingMatches, gatewayapi.NothingFree, gatewayapi.SessionMismatch, gatewayapi.SessionLost, gatewayapi.Overloaded,
@@ -90,12 +97,14 @@ func gatewayProtocol(t *testing.T) (out []string) {
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
 	}
+
 	for name, number := range map[string]sites.Outcome{
 		"Normal": sites.Normal, "Limited": sites.Limited, "Refused": sites.Refused, "Failed": sites.Failed,
 		"Unreachable": sites.Unreachable, "Unwelcome": sites.Unwelcome,
 	} {
 		out = append(out, fmt.Sprintf("outcome of a sign %s=%d", name, number))
 	}
+
 	for _, key := range []string{
 		sites.CrawlDelayKey("HOST"), sites.SectionKey("HOST", "/SECTION"),
 		sites.OwnerKey("SITE", "OWNER"), sites.PlatformKey("PLATFORM", "PRINCIPAL"),
@@ -103,12 +112,14 @@ func gatewayProtocol(t *testing.T) (out []string) {
 	} {
 		out = append(out, "key in place of a Site's "+key)
 	}
-	// The meanings of a SiteFact are not exported.
+
+	// The constants for the meaning of a SiteFact are not exported, so they are read from the source.
 	for _, table := range matches(t, "internal/dataplane/gateway/blocks/*.go", `(?s)\nvar sharedFacts = (.*?)\n}`) {
 		for _, m := range regexp.MustCompile(`"(\w+)"`).FindAllStringSubmatch(table[1], -1) {
 			out = append(out, "meaning of a fact "+m[1])
 		}
 	}
+
 	for _, field := range sites.NewerFields() {
 		out = append(out, "announced field of a Site "+field)
 	}

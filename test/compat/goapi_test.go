@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// goAPI lists the exported declarations of the public packages, with their types and without the names of parameters.
+// goAPI lists the exported declarations of the public packages, with their types and without the
+// names of parameters.
 func goAPI(t *testing.T) (out []string) {
 	for _, path := range slices.Concat(glob(t, "pkg/client/*.go"), glob(t, "api/v1alpha1/*.go")) {
 		if strings.HasSuffix(path, "_test.go") {
@@ -19,6 +20,7 @@ func goAPI(t *testing.T) (out []string) {
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		must(t, err)
+
 		ast.FileExports(file)
 		for _, decl := range file.Decls {
 			for _, line := range declared(decl) {
@@ -39,6 +41,7 @@ func declared(decl ast.Decl) (out []string) {
 		}
 		return nil
 	}
+
 	group := decl.(*ast.GenDecl)
 	for _, spec := range group.Specs {
 		switch s := spec.(type) {
@@ -63,6 +66,7 @@ func typeLines(s *ast.TypeSpec) (out []string) {
 		// An interface is one line, because a new method breaks its implementations.
 		return []string{"type " + s.Name.Name + " " + typeText(s.Type)}
 	}
+
 	for _, field := range structure.Fields.List {
 		if len(field.Names) == 0 {
 			out = append(out, "type "+s.Name.Name+" embeds "+typeText(field.Type))

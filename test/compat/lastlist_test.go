@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
-// vendorStatus is a vendor's API that responds with this status. It has no socket, because the sample belongs to one URL.
+// vendorStatus is a vendor's API that responds with this status. It uses no socket, because the
+// sample is valid for only one URL.
 type vendorStatus int
 
 func (status vendorStatus) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -31,11 +32,13 @@ func openList(t *testing.T, dir string, vendor vendorStatus) *importer.List {
 	before := http.DefaultTransport
 	http.DefaultTransport = vendor
 	defer func() { http.DefaultTransport = before }()
+
 	var flags importer.Flags
 	set := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	flags.Register(set, true)
 	flags.KeepLastList(standalone.Dir(dir))
 	must(t, set.Set(importer.ProxiesFlag, "https://vendor.test/list?token=sample"))
+
 	list, err := flags.Open(t.Context(), nil, t.Output(), "default")
 	must(t, err)
 	return list
@@ -45,6 +48,7 @@ func TestLastList_WriteSample(t *testing.T) {
 	if *samples == "" {
 		t.Skip("runs at a release, with -samples")
 	}
+
 	openList(t, *samples, http.StatusOK)
 }
 

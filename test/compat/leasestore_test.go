@@ -25,18 +25,21 @@ import (
 
 var samples = flag.String("samples", "", "write samples of the lease and usage stores to this directory")
 
-// storeSample is what the clients of a stored ledger know.
+// storeSample is what the clients of a stored ledger know about it, such as the IDs of their leases.
 type storeSample struct {
 	Epoch  string
 	Leases map[string]string
-	// Exit describes the vendor's exit that the session "exit" has. It is empty for releases without rotating proxies.
+	// Exit describes the vendor's exit that the session "exit" has. It is empty for releases
+	// without rotating proxies.
 	Exit string `json:",omitempty"`
-	// GatewayBan says that the store has a ban that a gateway may lift. It is false for releases without such bans.
+	// GatewayBan says that the store has a ban that a gateway may lift. It is false for releases
+	// without such bans.
 	GatewayBan bool `json:",omitempty"`
 	valkeyDump
 }
 
-// valkeyDump is the content of a Valkey. One server cannot read the RDB files of every other.
+// valkeyDump is the content of a Valkey server. It is used instead of an RDB file, because a server
+// cannot read the RDB files of every other server.
 type valkeyDump struct {
 	Commands [][]any `json:",omitempty"`
 	// Binary has the values that a JSON string cannot hold, by key.
@@ -83,7 +86,8 @@ func fillStore(t *testing.T, s store.Store) storeSample {
 	return sample
 }
 
-// describeExit returns the name of the exit of a lease, the user name that the vendor sees, and the end of its ID.
+// describeExit returns the name of the exit of a lease, the user name that the vendor sees, and the
+// end of its ID.
 func describeExit(l lease.Lease) string {
 	if l.Exit == nil {
 		return "none"
@@ -106,7 +110,9 @@ func TestLeaseStores_WriteSamples(t *testing.T) {
 	if *samples == "" {
 		t.Skip("runs at a release, with -samples")
 	}
+
 	writeSample(t, "leases-file.json", fillStore(t, file.New(filepath.Join(*samples, "leases.db"))))
+
 	server := valkeytest.New(t, "")
 	sample := fillStore(t, valkeyStore(server))
 	sample.valkeyDump = dump(t, server)
@@ -117,6 +123,7 @@ func TestLeaseStores_WriteSamples(t *testing.T) {
 func storedNames(t *testing.T) (out []string) {
 	s := file.New(filepath.Join(t.TempDir(), "leases.db"))
 	fillStore(t, s)
+
 	_, err := s.Load(t.Context(), func(entries []store.Entry) {
 		for _, e := range entries {
 			var value any
@@ -148,11 +155,13 @@ type restored struct {
 	ids map[string]string
 }
 
-// checkStore checks that s has all that fill made. Later steps change the ledger, so their order matters.
+// checkStore checks that s has all the state that ledger.fill has created. Some steps change the
+// ledger, so their order matters.
 func checkStore(t *testing.T, s store.Store, sample storeSample) {
 	l := restored{startLedger(t, s, 0), sample.Leases}
 	l.clock.Step(time.Hour)
 	l.want("the epoch", l.Epoch(), sample.Epoch)
+
 	l.checkLeases()
 	if sample.GatewayBan {
 		l.checkGatewayBan()
@@ -192,14 +201,17 @@ func (l restored) checkLeases() {
 		l.want("the lease "+name, []any{got.Proxy.Key.Name, got.Session, got.Target, got.Start, got.ExpiresAt, got.TTL},
 			[]any{want[0], want[1], site, sampleTime(), sampleTime().Add(century), century})
 	}
+
 	for name, want := range map[string]error{"released": lease.ErrUnknownLease, "retired": lease.ErrUnknownLease, "gone": lease.ErrProxyGone} {
 		if _, err := l.Get(l.ids[name], principal); !errors.Is(err, want) {
 			l.t.Errorf("the lease %q: got %v, want %v", name, err, want)
 		}
 	}
+
 	l.want("the slots that a gateway has yet to release", l.LiveOn(l.key("capped")), 1)
 	l.want("the leases that a drain waits for", l.Withdraw(l.key("plain")), 1)
 	l.Readmit(l.key("plain"))
+
 	extended, err := l.ReportGateway(l.t.Context(), lease.GatewayReport{Gateway: "gateway", Extend: map[string]time.Duration{l.ids["session"]: time.Hour}})
 	must(l.t, err)
 	l.want("the leases that the gateway can extend", len(extended), 1)
@@ -220,7 +232,8 @@ func (l restored) checkGatewayBan() {
 	l.want("the cooldowns after the gateway has lifted its ban", len(l.cooldowns(liftedSite)), 0)
 }
 
-// The twins are in cooldown through their exits, which are an address and a hash of credentials.
+// checkCooldowns also expects the proxies named "-twin". Each is in cooldown because it shares its
+// exit with another proxy: an address in one case, and a hash of credentials in the other.
 func (l restored) checkCooldowns() {
 	l.want("the cooldowns", l.cooldowns(""), []string{
 		"banned shop.example banned 2129", "banned-twin shop.example banned 2129", "plain other.example rate_limited 2129",
@@ -232,6 +245,7 @@ func (l restored) checkBans() {
 	_, uses := l.Observe(named("pool"), []string{"banned", "banned-twin"})
 	l.want("the bans of a proxy", uses[0].Bans, 1)
 	l.want("the start of the ban of an exit", uses[1].ExitBannedSince, sampleTime())
+
 	must(l.t, l.Report(l.t.Context(), l.ids["banned"], lease.Report{Principal: principal, Result: lease.ResultBanned}))
 	_, uses = l.Observe(named("pool"), []string{"banned"})
 	l.want("the bans after a second report on the same lease", uses[0].Bans, 1)
@@ -287,6 +301,7 @@ func (l restored) checkHold() {
 	if _, err := l.Acquire(l.t.Context(), requests()["retired"]); !errors.As(err, &refused) {
 		l.t.Errorf("a capped proxy during the startup hold: got %v, want no match", err)
 	}
+
 	l.clock.Step(century)
 	_, err := l.Acquire(l.t.Context(), requests()["retired"])
 	must(l.t, err)

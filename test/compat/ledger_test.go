@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// century is how long everything in a sample lasts. The ledger's clock is fake, but the file store expires entries by the real one.
+	// century is how long every entry in a sample lasts. The ledger's clock is fake, but the file
+	// store expires entries by the real clock.
 	century   = 100 * 365 * 24 * time.Hour
 	principal = "default"
 	site      = "shop.example"
@@ -31,7 +32,8 @@ const (
 // sampleTime is when the ledger of a sample starts.
 func sampleTime() time.Time { return time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC) }
 
-// ledger is a running ledger with the fleet of the samples. Those depend on this file, so only add to it.
+// ledger is a running ledger with the fleet of the samples. The recorded samples depend on this
+// file, so only add to it.
 type ledger struct {
 	*lease.Ledger
 	t     *testing.T
@@ -66,12 +68,14 @@ func startLedger(t *testing.T, s store.Store, hold time.Duration) *ledger {
 	l.put("fast", proxyOptions{group: "pair"})
 	l.put("slow", proxyOptions{group: "pair", latency: time.Second})
 	l.put("rotating", proxyOptions{external: true, rotating: true})
+
 	var err error
 	l.Ledger, err = lease.New(lease.Options{
 		Fleet: l.fleet, Clock: l.clock, Store: s, StoreSecret: "sample", StoreTimeout: time.Minute,
 		CooldownWindow: century, MaxLifetime: century, StartupHold: hold,
 	})
 	must(t, err)
+
 	l.stop = background(t, l.Start)
 	eventually.True(t, "the ledger being ready", l.Ready)
 	return l
@@ -95,6 +99,7 @@ func (l *ledger) put(name string, o proxyOptions) {
 		Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".test", Port: 3128}, ExitAddress: o.exit, Cap: o.cap,
 		Attributes: map[string]string{"name": name, "group": o.group},
 	}
+
 	if o.external {
 		p.Mode, p.Provider, p.Attempt = v1alpha1.ModeExternal, "", 0
 		p.Endpoint.Host = "vendor.test"
@@ -107,6 +112,7 @@ func (l *ledger) put(name string, o proxyOptions) {
 			MaxAgeSeconds: int64(century / time.Second), Choices: policy.Choices{"country": {"de", "us"}},
 		}
 	}
+
 	subject := p.Subject()
 	l.fleet.Apply(p)
 	l.fleet.SetVerdict(p.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy, Latency: time.Millisecond + o.latency})
@@ -118,7 +124,7 @@ func (l *ledger) gatewayBans() []lease.GatewayBan {
 	return []lease.GatewayBan{{Proxy: named("slow"), ID: l.key("slow").ID(), Principal: principal, Host: liftedSite}}
 }
 
-// requests are those of the samples, by the name of the lease that each led to.
+// requests returns the lease requests of the samples, by the name of the lease that each has led to.
 func requests() map[string]lease.Request {
 	out := map[string]lease.Request{}
 	for name, r := range map[string]struct{ attribute, value, key, session, gateway string }{
@@ -150,13 +156,15 @@ func requests() map[string]lease.Request {
 func (l *ledger) fill() map[string]string {
 	t, ctx := l.t, l.t.Context()
 	l.put("gone", proxyOptions{exit: "192.0.2.2"})
-	l.put("capped", proxyOptions{}) // a startup hold would keep it back
+	l.put("capped", proxyOptions{}) // Without its cap, a startup hold does not delay it.
+
 	ids := map[string]string{}
 	for name, req := range requests() {
 		granted, err := l.Acquire(ctx, req)
 		must(t, err)
 		ids[name] = granted.ID
 	}
+
 	l.put("capped", proxyOptions{cap: 5})
 	l.fleet.Remove(named("gone"), "uid-gone")
 	_, err := l.ReportGateway(ctx, lease.GatewayReport{Gateway: "gateway", Uncounted: true, Bans: l.gatewayBans()})

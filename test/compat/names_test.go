@@ -33,6 +33,7 @@ func TestNames_EveryReleasedNameStillExists(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			file, now := filepath.Join("testdata", "names", kind+".txt"), current(t)
+
 			if *record {
 				before, err := os.ReadFile(file)
 				if !errors.Is(err, fs.ErrNotExist) {
@@ -42,6 +43,7 @@ func TestNames_EveryReleasedNameStillExists(t *testing.T) {
 				slices.Sort(all)
 				must(t, os.WriteFile(file, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644))
 			}
+
 			released := lines(read(t, file))
 			if len(released) == 0 {
 				t.Fatalf("%s is empty", file)
@@ -55,7 +57,8 @@ func TestNames_EveryReleasedNameStillExists(t *testing.T) {
 	}
 }
 
-// requiresLess reports whether released lists the required fields of an input that now requires only some of them, or none.
+// requiresLess reports whether the line released lists the required fields of an input, and that
+// input now requires only some of them, or none.
 func requiresLess(now []string, released string) bool {
 	const mark = " requires=["
 	path, before, isList := strings.Cut(released, mark)
@@ -67,7 +70,8 @@ func requiresLess(now []string, released string) bool {
 	})
 }
 
-// The reference of flags is generated from the operator, and its own test keeps it current. The same holds for that of metrics.
+// operatorFlags reads the reference page of flags. That page is generated from the operator, and
+// its own test keeps it current. The same is true of the page that metrics reads.
 func operatorFlags(t *testing.T) (out []string) {
 	for _, m := range matches(t, "docs/reference/flags.md", "(?m)^\\| `(--[a-z-]+)` \\| `(\\w+)` \\| (?:`([^`]*)`|–) \\|") {
 		if _, err := operator.ParseFlags(m[1] + "=" + m[3]); err != nil {
@@ -75,6 +79,7 @@ func operatorFlags(t *testing.T) (out []string) {
 		}
 		out = append(out, fmt.Sprintf("%s %s default=%s", m[1], m[2], m[3]))
 	}
+
 	for _, m := range matches(t, "docs/reference/flags.md", "(?m)^\\| `([A-Z_]+)` \\|") {
 		out = append(out, "secret variable "+m[1])
 	}
@@ -87,7 +92,7 @@ func proxyFlags(*testing.T) []string {
 	return flagsIn(help.String())
 }
 
-// flagsIn reads the help of Go's flag package.
+// flagsIn lists the flags and their defaults in a help text of Go's flag package.
 func flagsIn(help string) (out []string) {
 	for _, m := range regexp.MustCompile(`(?m)^  -([a-z-]+).*\n.*?(?:\(default (.*)\))?$`).FindAllStringSubmatch(help, -1) {
 		out = append(out, fmt.Sprintf("--%s default=%s", m[1], m[2]))
@@ -112,7 +117,7 @@ func alerts(t *testing.T) (out []string) {
 	return out
 }
 
-// reasons are those of conditions, Events and provider checks, wherever they are declared.
+// reasons lists the reasons of conditions, Events and provider checks, wherever they are declared.
 func reasons(t *testing.T) (out []string) {
 	declared := regexp.MustCompile(`(?m)(?:^(?:\t|const )(?:[Rr]eason|[Ee]vent|Check)[A-Z]\w* += |EventType\w+, )"([A-Z]\w+)"`)
 	for _, m := range declared.FindAllStringSubmatch(source(t, "api")+source(t, "internal"), -1) {
@@ -145,6 +150,7 @@ func chartValues(t *testing.T) (out []string) {
 			walk(path+"."+name, v)
 		}
 	}
+
 	for _, file := range glob(t, "charts/*/values.yaml") {
 		chart := filepath.Base(filepath.Dir(file))
 		walk(chart, decode[object](t, file))
@@ -168,7 +174,7 @@ func read(t *testing.T, path string) string {
 	return string(data)
 }
 
-// decode fails on a field that T does not have.
+// decode reads a YAML or JSON file. It fails the test on a field that T does not have.
 func decode[T any](t *testing.T, path string) (v T) {
 	t.Helper()
 	must(t, yaml.UnmarshalStrict([]byte(read(t, path)), &v))
@@ -179,7 +185,7 @@ func lines(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
 }
 
-// glob takes a pattern from the root of the repository.
+// glob returns the files that match a pattern, which is relative to the root of the repository.
 func glob(t *testing.T, pattern string) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, pattern))

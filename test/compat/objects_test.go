@@ -55,7 +55,7 @@ func (r release) owner(t *testing.T) provider.Owner {
 	}](t, r.file("installation.yaml")).Owner
 }
 
-// instances are what the release's providers listed, by provider.
+// instances returns the instances that the release's providers listed, by provider.
 func (r release) instances(t *testing.T) map[string][]provider.Instance {
 	return decode[map[string][]provider.Instance](t, r.file("instances.yaml"))
 }
@@ -84,7 +84,8 @@ func TestObjects_PassThroughTheAPIServerWhole(t *testing.T) {
 	}
 }
 
-// passThrough creates the objects with their status, and checks that the API server has kept every field.
+// passThrough creates the objects with their status, and checks that the API server has kept every
+// field.
 func passThrough(t *testing.T, c client.Client, objects []object) {
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "stored-"}}
 	must(t, c.Create(t.Context(), ns))
@@ -93,9 +94,11 @@ func passThrough(t *testing.T, c client.Client, objects []object) {
 		u.SetNamespace(ns.Name)
 		u.SetName(ns.Name + "-" + u.GetName())
 		u.SetResourceVersion("")
+
 		must(t, c.Create(t.Context(), u))
 		u.Object["status"] = stored["status"]
 		must(t, c.Status().Update(t.Context(), u))
+
 		for _, part := range []string{"spec", "status"} {
 			if lost := missing(part, stored[part], u.Object[part]); lost != "" {
 				t.Errorf("%s %s: %s", u.GetKind(), u.GetName(), lost)
@@ -104,12 +107,14 @@ func passThrough(t *testing.T, c client.Client, objects []object) {
 	}
 }
 
-// missing names the first value of want that got lacks. got may have more fields, such as new defaults.
+// missing describes the first value of want that got lacks, or returns "". got may have more
+// fields, such as new defaults.
 func missing(path string, want, got any) string {
 	fields, ok := want.(object)
 	if !ok && fmt.Sprint(want) != fmt.Sprint(got) {
 		return fmt.Sprintf("%s was %v and is %v", path, want, got)
 	}
+
 	for name, v := range fields {
 		if lost := missing(path+"."+name, v, at[any](got, name)); lost != "" {
 			return lost
@@ -118,7 +123,8 @@ func missing(path string, want, got any) string {
 	return ""
 }
 
-// unchanged is a backend that holds the instances of a release and fails the test when it is asked to change one.
+// unchanged is a backend that holds the instances of a release and fails the test when it is asked
+// to change one.
 type unchanged struct {
 	provider.Provider
 	t         *testing.T
@@ -151,7 +157,8 @@ func (b unchanged) Delete(_ context.Context, ref provider.Ref) error {
 	return b.reject("Delete", ref.ID)
 }
 
-// updating changes credentials in place, as the local provider does. That enters the spec hash.
+// updating is a backend that changes credentials in place, as the local provider does. That ability
+// affects the spec hash.
 type updating struct{ unchanged }
 
 func (updating) UpdateCredentials(context.Context, provider.Ref, provider.Credentials) error {
@@ -167,7 +174,8 @@ func (b backends) Lookup(name string) (registry.Handle, bool) {
 	return registry.Handle{Name: name, Revision: "1", Provider: p}, ok
 }
 
-// An API server would assign new UIDs and resource versions, which enter the spec hash, so the objects stay in a client in memory.
+// The objects stay in an in-memory client, because an API server would assign new UIDs and resource
+// versions, which are part of the spec hash.
 func TestUpgrade_ReplacesNoInstance(t *testing.T) {
 	eachRelease(t, "instances.yaml", func(t *testing.T, r release) {
 		scheme := runtime.NewScheme()
@@ -175,6 +183,7 @@ func TestUpgrade_ReplacesNoInstance(t *testing.T) {
 		proxies := decode[[]v1alpha1.Proxy](t, r.file("proxies.yaml"))
 		c := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&v1alpha1.Proxy{}).
 			WithLists(&v1alpha1.ProxyList{Items: proxies}, &corev1.SecretList{Items: decode[[]corev1.Secret](t, r.file("secrets.yaml"))}).Build()
+
 		instances := r.instances(t)
 		options, err := operator.ParseFlags("--max-replacing=100%")
 		must(t, err)
@@ -184,6 +193,7 @@ func TestUpgrade_ReplacesNoInstance(t *testing.T) {
 			Providers: backends{"host": updating{unchanged{t: t, instances: instances["host"]}}, "cloud": unchanged{t: t, instances: instances["cloud"]}},
 		})
 		must(t, err)
+
 		for _, stored := range proxies {
 			store.Apply(fleet.FromObject(&stored, nil))
 			key := client.ObjectKeyFromObject(&stored)
@@ -192,6 +202,7 @@ func TestUpgrade_ReplacesNoInstance(t *testing.T) {
 				must(t, err)
 				clock.Step(time.Minute)
 			}
+
 			var now v1alpha1.Proxy
 			must(t, c.Get(t.Context(), key, &now))
 			if !reflect.DeepEqual(provisioning(&now), provisioning(&stored)) {

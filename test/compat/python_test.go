@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// pythonNames prints what the modules export, and the members and parameters of that. It parses them, so it needs no Scrapy.
+// pythonNames is a script that prints the names which the modules export, with their members and
+// parameters. It parses the modules instead of importing them, so it needs no Scrapy.
 const pythonNames = `
 import ast, pathlib, sys
 
@@ -48,10 +49,12 @@ func pythonAPI(t *testing.T) []string {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed")
 	}
+
 	cmd := exec.CommandContext(t.Context(), "python3", "-c", pythonNames, filepath.Join(root, "clients/python/src"))
 	cmd.Stderr = os.Stderr
 	text, err := cmd.Output()
 	must(t, err)
+
 	out := lines(string(text))
 	for _, m := range matches(t, "clients/python/src/egress_proxies/scrapy/*.py", `"(EGRESS_[A-Z_]+|egress_no_proxy)"`) {
 		out = append(out, "scrapy "+m[1])

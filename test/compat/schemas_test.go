@@ -9,7 +9,7 @@ import (
 
 type object = map[string]any
 
-// at follows keys through nested objects and returns the zero value where there is nothing.
+// at follows keys through nested objects. It returns the zero value if one of the keys is missing.
 func at[T any](value any, keys ...string) T {
 	for _, key := range keys {
 		fields, _ := value.(object)
@@ -19,11 +19,13 @@ func at[T any](value any, keys ...string) T {
 	return v
 }
 
-// schema turns a JSON schema into lines, such that an addition removes no line and a break does.
+// schema turns a JSON schema into lines. A compatible addition removes no line, and a breaking
+// change removes at least one.
 type schema struct {
-	// document is what references point into.
+	// document is the document in which references are resolved.
 	document object
-	// input is set for what users write. A new required field breaks an input, and a field that becomes optional breaks an output.
+	// input is set for a schema of what users write. A new required field breaks an input, and a
+	// field that becomes optional breaks an output.
 	input bool
 }
 
@@ -38,6 +40,7 @@ func (s schema) lines(path string, node any) (out []string) {
 	if node = s.resolve(node); node == nil {
 		return nil
 	}
+
 	out = append(out, path)
 	for _, key := range []string{"type", "default", "const"} {
 		if v := at[any](node, key); v != nil {
@@ -47,6 +50,7 @@ func (s schema) lines(path string, node any) (out []string) {
 	for _, v := range at[[]any](node, "enum") {
 		out = append(out, fmt.Sprintf("%s value=%v", path, v))
 	}
+
 	required, properties := at[[]any](node, "required"), at[object](node, "properties")
 	if s.input && properties != nil {
 		out = append(out, fmt.Sprintf("%s requires=%v", path, required))
@@ -55,6 +59,7 @@ func (s schema) lines(path string, node any) (out []string) {
 			out = append(out, fmt.Sprintf("%s always has %v", path, name))
 		}
 	}
+
 	for name, property := range properties {
 		out = append(out, s.lines(path+"."+name, property)...)
 	}
@@ -63,6 +68,7 @@ func (s schema) lines(path string, node any) (out []string) {
 			out = append(out, s.lines(path, part)...)
 		}
 	}
+
 	out = append(out, s.lines(path+"[]", at[any](node, "items"))...)
 	if values := at[object](node, "additionalProperties"); values != nil {
 		out = append(out, s.lines(path+".*", values)...)
@@ -78,6 +84,7 @@ func crds(t *testing.T) (out []string) {
 		for _, short := range at[[]any](crd, "spec", "names", "shortNames") {
 			out = append(out, fmt.Sprint(name, " short name ", short))
 		}
+
 		for _, version := range at[[]any](crd, "spec", "versions") {
 			if !at[bool](version, "served") {
 				continue
@@ -91,11 +98,13 @@ func crds(t *testing.T) (out []string) {
 	return out
 }
 
-// httpAPI reads the OpenAPI document, which the server's contract tests hold to the real routes and responses.
+// httpAPI lists the routes and fields in the OpenAPI document. The server's contract tests check
+// that document against the real routes and responses.
 func httpAPI(t *testing.T) (out []string) {
 	document := decode[object](t, filepath.Join(root, "internal/engine/server/openapi.json"))
 	in, back := schema{document: document, input: true}, schema{document: document}
 	body := func(node any) any { return at[any](in.resolve(node), "content", "application/json", "schema") }
+
 	for path, item := range at[object](document, "paths") {
 		for method, operation := range item.(object) {
 			route := strings.ToUpper(method) + " " + path
@@ -105,6 +114,7 @@ func httpAPI(t *testing.T) (out []string) {
 				out = append(out, fmt.Sprint(name, " required=", at[bool](p, "required")))
 				out = append(out, in.lines(name, at[any](p, "schema"))...)
 			}
+
 			out = append(out, in.lines(route+" request", body(at[any](operation, "requestBody")))...)
 			for status, response := range at[object](operation, "responses") {
 				name := route + " " + status

@@ -18,6 +18,7 @@ func TestStoredObjects_AreLoadedAndRewrittenWhole(t *testing.T) {
 		stored := embedded.ReadStored(dir.StoredObjects())
 		objects, err := embedded.Decode(t.Context(), []embedded.File{stored}, "default")
 		must(t, err)
+
 		var want struct{ Items []object }
 		must(t, json.Unmarshal(stored.Data, &want))
 		var loaded []object
@@ -50,14 +51,17 @@ func anys[T any](items []T) (all []any) {
 	return all
 }
 
-// A start that could not read this record would not name the Budgets that it lacks.
+// If epx could not read this record when it starts, it would not name the Budgets that are missing
+// since the last start.
 func TestLoadedObjects_AreReadWhole(t *testing.T) {
 	eachRelease(t, "loaded.json", func(t *testing.T, r release) {
 		loaded, err := standalone.Dir(r).Loaded()
 		must(t, err)
+
 		var want, got object
 		data, err := json.Marshal(loaded)
 		must(t, errors.Join(err, json.Unmarshal(data, &got), json.Unmarshal([]byte(read(t, r.file("loaded.json"))), &want)))
+
 		if lost := missing("the record", want, got); lost != "" {
 			t.Error(lost)
 		}

@@ -55,16 +55,18 @@ func respondAsShop(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/javascript")
 		w.Header().Set("Cache-Control", "max-age=3600")
 	}
-	// A long body tells the bytes that were received from those that were sent.
+	// A long body makes the bytes received clearly differ from the bytes sent.
 	_, _ = io.WriteString(w, strings.Repeat("page ", 20_000))
 }
 
-// startShop returns a proxy that leads every name to the shop, and the shop's certificate as PEM.
+// startShop returns a proxy that connects shop.test:443 to the shop and every other address to a
+// page for probes. It also returns the shop's certificate as PEM.
 func startShop(t *testing.T) (proxy, certificate string) {
 	signed := selfsigned.New(x509.Certificate{DNSNames: []string{"shop.test"}})
 	shop := servers.Unstarted(t, servers.AnyPort, respondAsShop)
 	shop.TLS = signed.Config()
 	shop.StartTLS()
+
 	probed := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(probed.Close)
 
@@ -98,11 +100,13 @@ func keepEnvironment(t *testing.T) {
 func runCrawl(t *testing.T, file string) int {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	keepEnvironment(t)
+
 	proxy, certificate := startShop(t)
 	dir := t.TempDir()
 	for name, text := range map[string]string{"list.txt": proxy, "site.yaml": summarySite, "shop.crt": certificate} {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
+
 	return cli.Run([]string{
 		"epx", "run", "--proxies", dir + "/list.txt", "-f", dir + "/site.yaml", "--site-ca-file", dir + "/shop.crt",
 		"--probe-url", "http://probe.test/", "--cache", "--price-per-request", "0.25", "--max-lost", "1",
@@ -114,12 +118,14 @@ func TestSummary_WriteSample(t *testing.T) {
 	if *samples == "" {
 		t.Skip("runs at a release, with -samples")
 	}
+
 	file := filepath.Join(*samples, "summary.json")
 	runCrawl(t, file)
 	must(t, os.Chmod(file, 0o644))
 }
 
-// A job finds the summary of its last run in the file, and its script reads the new one like that.
+// A scheduled job finds the summary of its last run in the file, and its script reads the new
+// summary in the same way as the old one.
 func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
 	tier.Standard(t)
 	eachRelease(t, "summary.json", func(t *testing.T, r release) {
@@ -146,7 +152,7 @@ func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
 	})
 }
 
-// correctPages corrects the sample of a release that has counted the two requests for a script as pages.
+// correctPages corrects the sample of a release that counted the two requests for a script as pages.
 func correctPages(summary object) {
 	counts := at[object](summary, "counts")
 	if _, countsApart := counts["other"]; countsApart {
@@ -157,7 +163,8 @@ func correctPages(summary object) {
 	at[object](summary, "lost")["percent"] = 100 * lost / (lost + pages)
 }
 
-// correctTries corrects the sample of a release that has left out the paid try without a response. Each request of the crawl has one try.
+// correctTries corrects the sample of a release that did not count the paid try without a response.
+// Each request of the crawl has one try.
 func correctTries(summary object) {
 	counts := at[object](summary, "counts")
 	counts["tries"] = counts["requests"]
@@ -172,12 +179,14 @@ func checkTimesOfRun(t *testing.T, summary object, began time.Time) {
 		}
 		times = append(times, when)
 	}
+
 	if times = append(times, time.Now()); !slices.IsSortedFunc(times, time.Time.Compare) {
 		t.Errorf("the start of the test, startedAt, endedAt and the present are out of order: %v", times)
 	}
 }
 
-// checkBytesOfRun allows for other handshakes and header fields, but not for another unit or direction.
+// checkBytesOfRun compares the byte counts within a factor of two. That allows for other handshakes
+// and header fields, but not for another unit or direction.
 func checkBytesOfRun(t *testing.T, want, got object) {
 	for _, path := range [][]string{{"counts", "bytesUp"}, {"counts", "bytesDown"}, {"cache", "savedBytes"}} {
 		if before, now := at[float64](want, path...), at[float64](got, path...); now < before/2 || now > 2*before {
@@ -192,9 +201,11 @@ func exactFields(summary object) object {
 	for _, field := range []string{"startedAt", "endedAt", "messages", "findings", "proxyFindings"} {
 		delete(summary, field)
 	}
+
 	delete(at[object](summary, "counts"), "bytesUp")
 	delete(at[object](summary, "counts"), "bytesDown")
 	delete(at[object](summary, "cache"), "savedBytes")
+
 	lost := at[object](summary, "lost")
 	urls := object{"length": len(at[[]any](lost, "urls"))}
 	for i, entry := range at[[]any](lost, "urls") {

@@ -28,13 +28,15 @@ import (
 )
 
 const (
-	// usageSpan is how long a sample was written for. Its first hour is then stored as part of a day.
+	// usageSpan is the time that a sample covers. It is so long that the sample's first hour is
+	// stored as part of a day.
 	usageSpan = 72 * time.Hour
 	// hourlyPrice gives each second a cost that needs no rounding.
 	hourlyPrice = 36 * money.Unit
 )
 
-// usageStore is an operator's core with a loaded usage store. The samples depend on what it writes, so only add to that.
+// usageStore is an operator's core with a loaded usage store. The recorded samples depend on what
+// its methods write, so only add to them.
 type usageStore struct {
 	*operator.Core
 	t              *testing.T
@@ -45,7 +47,8 @@ type usageStore struct {
 	stop       func()
 }
 
-// openUsageStore takes the value of --lease-store, so that the operator also has to find the store where the release has put it.
+// openUsageStore takes url as the value of --lease-store, so that the operator must also find the
+// usage store where the release has put it.
 func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 	s := &usageStore{
 		t: t, clock: clocktesting.NewFakeClock(now),
@@ -53,6 +56,7 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 		monthly:    &budget.Spec{ID: "uid-monthly", Period: budget.Month, Measure: budget.Bytes, Limit: 50_000},
 		perRequest: &budget.Spec{ID: "uid-per-request", Period: budget.Day, Measure: budget.Cost, Limit: int64(20 * money.Unit)},
 	}
+
 	options, err := operator.ParseFlags("--lease-store=" + url)
 	must(t, err)
 	c := fake.NewFakeClient()
@@ -61,8 +65,10 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 		Owner: provider.Owner{Installation: "sample", Cluster: "sample"},
 	})
 	must(t, err)
+
 	s.Budgets.SetBudgets([]*budget.Spec{s.daily, s.monthly, s.perRequest})
 	s.stop = background(t, s.Keeper.Start)
+
 	eventually.True(t, "the usage store being loaded", func() bool {
 		_, known := s.Budgets.Status(s.daily, now)
 		_, err := s.Archive.Report(usage.Query{By: usage.BySite})
@@ -71,7 +77,7 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 	return s
 }
 
-// figures has another multiple of n in each column.
+// figures returns usage in which each column is a different multiple of n.
 func figures(n int64) usage.Figures {
 	return usage.Figures{
 		Totals: usage.Totals{
@@ -91,7 +97,8 @@ func spend(n int64) budget.Spend {
 	return budget.Spend{Bytes: 1000 * n, Cost: money.Amount(n) * money.Unit}
 }
 
-// settle reports the running total of a gateway for both Budgets, and returns its allowance for the monthly one.
+// settle reports the running total of a gateway for both Budgets, and returns its allowance for the
+// monthly one.
 func (s *usageStore) settle(gateway, place string, total budget.Spend) budget.Allowance {
 	reported := []budget.Spending{{Budget: s.daily.ID, Total: total, Place: place}, {Budget: s.monthly.ID, Total: total, Place: place}}
 	return s.Budgets.Settle(gateway, reported, false, s.clock.Now())[s.monthly.ID]
@@ -104,7 +111,7 @@ func (s *usageStore) settlePending(price money.Amount) {
 	s.Budgets.Settle("gateway", reported, false, s.clock.Now())
 }
 
-// rent makes the fleet one proxy with an hourly price.
+// rent sets the fleet to a single proxy with an hourly price.
 func (s *usageStore) rent() {
 	p := &fleet.Proxy{Key: named("rented"), Mode: v1alpha1.ModeExternal, Endpoint: fleet.Endpoint{Host: "rented.test"}}
 	p.Price.PerHour = hourlyPrice
@@ -117,13 +124,15 @@ func fillUsageStore(t *testing.T, url string) {
 	s.rent()
 	s.Archive.Add("shop-crawler", site, "crawl/pool/own", figures(1))
 	s.settle("earlier", "", spend(2))
+
 	s.clock.Step(usageSpan)
 	s.Archive.Add("news-crawler", "news.example", "crawl/source/acme", figures(3))
 	s.settle("gateway", "place", spend(3))
 	s.settlePending(2 * money.Unit)
 }
 
-// keepForACentury writes the entries of a file again, because the file store expires them by the real clock.
+// keepForACentury rewrites the entries of a file with a TTL of a century, because the file store
+// expires them by the real clock.
 func keepForACentury(t *testing.T, path string) {
 	s := file.New(path)
 	var batch store.Batch
@@ -140,8 +149,10 @@ func TestUsageStores_WriteSamples(t *testing.T) {
 	if *samples == "" {
 		t.Skip("runs at a release, with -samples")
 	}
+
 	fillUsageStore(t, "file://"+filepath.Join(*samples, "leases.db"))
 	keepForACentury(t, filepath.Join(*samples, "leases.db.usage"))
+
 	server := valkeytest.New(t, "")
 	fillUsageStore(t, "valkey://"+server.Address)
 	writeSample(t, "usage-valkey.json", dump(t, server))
@@ -159,7 +170,8 @@ func TestUsageInValkey_OpensWhole(t *testing.T) {
 	})
 }
 
-// checkUsageStore checks that the store has all that fillUsageStore made. It opens it once the gateway counts as silent.
+// checkUsageStore checks that the store has all the state that fillUsageStore has created. It opens
+// the store at a time when the gateway already counts as silent.
 func checkUsageStore(t *testing.T, r release, url string) {
 	s := openUsageStore(t, url, sampleTime().Add(usageSpan+10*time.Second))
 	s.checkSpending("after the load")
@@ -169,9 +181,11 @@ func checkUsageStore(t *testing.T, r release, url string) {
 	s.checkEarlierDay(r)
 }
 
-// checkEarlierDay sets the clock back to the sample's first day, from a day without spending.
+// checkEarlierDay checks that the spending of the sample's first day is still known. It asks for a
+// later day without spending first, and then goes back to the first day.
 func (s *usageStore) checkEarlierDay(r release) {
-	if slices.Contains([]string{"d928ec2", "3900f45b"}, filepath.Base(string(r))) { // These releases stored only the current day.
+	// These releases stored only the current day.
+	if slices.Contains([]string{"d928ec2", "3900f45b"}, filepath.Base(string(r))) {
 		return
 	}
 	s.Budgets.Status(s.daily, sampleTime().Add(2*usageSpan))
@@ -226,10 +240,12 @@ func (s *usageStore) checkUsage(r release) {
 		first.Refused = 0
 		last.Refused = 0
 	}
-	if slices.Contains([]string{"d928ec2", "3900f45b", "dc8f7f57"}, filepath.Base(string(r))) { // These releases had no cache.
+	// These releases had no cache.
+	if slices.Contains([]string{"d928ec2", "3900f45b", "dc8f7f57"}, filepath.Base(string(r))) {
 		first.Cache = gatewayapi.CacheUse{}
 		last.Cache = gatewayapi.CacheUse{}
 	}
+
 	hours := func(n money.Amount) *usage.Figures { return &usage.Figures{HourlyCost: n * hourlyPrice} }
 	lastHour := sampleTime().Add(usageSpan).Truncate(time.Hour)
 	for query, want := range map[usage.Query]map[string]*usage.Figures{
