@@ -28,7 +28,8 @@ type browser struct {
 func (w *world) browse(link string) *browser {
 	b := &browser{world: w}
 	b.origin, _, _ = strings.Cut(link, "/login")
-	// chromedp turns off background requests, and the sandbox for root. This Chromium also resolves no name.
+	// chromedp turns off background requests, and the sandbox for root. This Chromium also resolves
+	// no name.
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), chromedp.Flag("hide-scrollbars", true),
@@ -37,6 +38,7 @@ func (w *world) browse(link string) *browser {
 	b.tab, stop = chromedp.NewContext(allocator)
 	w.Cleanup(stop)
 	w.must(chromedp.Do(b.tab))
+
 	messages, requests := chromedp.Console(b.tab), chromedp.Events(b.tab, network.RequestWillBeSent)
 	go messages(func(m chromedp.ConsoleMessage, err error) bool {
 		return err == nil && b.record(&b.messages, m.String())
@@ -44,10 +46,12 @@ func (w *world) browse(link string) *browser {
 	go requests(func(e network.EventRequestWillBeSent, err error) bool {
 		return err == nil && b.record(&b.requests, e.Request.URL)
 	})
+
 	_, err := chromedp.CallBrowser(b.tab, cdpbrowser.SetPermission, cdpbrowser.SetPermissionParams{
 		Permission: &cdpbrowser.PermissionDescriptor{Name: "clipboard-read"}, Setting: cdpbrowser.PermissionSettingGranted,
 	})
 	w.must(err)
+
 	b.do(chromedp.EmulateViewport(1440, 900), chromedp.Navigate(link))
 	return b
 }
@@ -78,8 +82,8 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 
 func (b *browser) visit(path string) { b.Helper(); b.do(chromedp.Navigate(b.origin + path)) }
 
-// click clicks an element with the mouse. A navigation or refresh can invalidate the node that the selector has just matched. No
-// event has been sent then, so click looks the element up again.
+// click clicks an element with the mouse. A navigation or refresh can invalidate the node that the
+// selector has just matched. No event has been sent then, so click looks the element up again.
 func (b *browser) click(selector string) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.tab, eventually.DefaultLimit)
@@ -103,8 +107,9 @@ func (b *browser) eval(expression string) (string, error) {
 	return chromedp.Run(ctx, chromedp.Evaluate[string]("(async () => String(await ("+expression+")))()", chromedp.EvalAwaitPromise))
 }
 
-// yields waits until the value of expression contains want, ignoring how words are spaced, and returns that value.
-func (b *browser) yields(expression, want string) (got string) {
+// awaitValue waits until the value of expression contains want, ignoring how words are spaced, and
+// returns that value.
+func (b *browser) awaitValue(expression, want string) (got string) {
 	b.Helper()
 	eventually.Succeeds(b, expression, func() (err error) {
 		if got, err = b.eval(expression); err == nil && !strings.Contains(strings.Join(strings.Fields(got), " "), want) {
@@ -115,16 +120,16 @@ func (b *browser) yields(expression, want string) (got string) {
 	return got
 }
 
-// sees waits until an element shows a text, and returns all of its text.
-func (b *browser) sees(selector, text string) string {
+// awaitText waits until an element shows a text, and returns all of its text.
+func (b *browser) awaitText(selector, text string) string {
 	b.Helper()
-	return b.yields(fmt.Sprintf("document.querySelector(%q).innerText", selector), text)
+	return b.awaitValue(fmt.Sprintf("document.querySelector(%q).innerText", selector), text)
 }
 
-// confirm answers the dialog that asks question.
+// confirm waits for the dialog that asks question, and accepts it.
 func (b *browser) confirm(question string) {
 	b.Helper()
-	b.sees("dialog[open]", question)
+	b.awaitText("dialog[open]", question)
 	b.click("dialog .primary")
 }
 

@@ -32,12 +32,14 @@ func TestConsole_InChromium(t *testing.T) {
 	if _, err := exec.LookPath("chromium"); err != nil || os.Getenv("BENCH") == "" {
 		t.Skip("runs in make test-console, and needs chromium")
 	}
+
 	w := newWorld(t, 3)
 	w.repeat(20*time.Millisecond, func() { w.fetch(w.env["ORIGIN"]) })
 	w.repeat(time.Second, func() { w.fetch(w.env["ORIGIN"], "session=cart") })
 	slow := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() }))
 	t.Cleanup(slow.Close)
 	w.repeat(time.Second, func() { w.fetch(slow.URL, "session=cart") })
+
 	b := w.browse(w.link)
 
 	b.visitEveryPage()
@@ -50,12 +52,13 @@ func TestConsole_InChromium(t *testing.T) {
 	b.followBlockedSite()
 	b.checkQuiet()
 
-	w.browse(linkPattern.FindString(w.epx("console"))).sees("#tiles", "Available proxies")
-	w.browse(w.link).sees("h1", "You need a new link")
+	w.browse(linkPattern.FindString(w.epx("console"))).awaitText("#tiles", "Available proxies")
+	w.browse(w.link).awaitText("h1", "You need a new link")
 	readOnly := w.browse(w.start("console", "--read-only"))
 	readOnly.visit("/pools")
-	readOnly.sees("main", "Rotation budget")
-	readOnly.yields("document.querySelector('main form') === null", "true")
+	readOnly.awaitText("main", "Rotation budget")
+	readOnly.awaitValue("document.querySelector('main form') === null", "true")
+
 	w.limitToUsersPermissions()
 }
 
@@ -69,38 +72,44 @@ func (b *browser) visitEveryPage() {
 			{"/providers", "#providers", "local local Ready 1 of 1 3"}, {"/connect", "#matching", "3 available proxies match"}, {"/proxies", "#proxies", member.ExitAddress},
 			{"/proxies/default/" + member.Name, "#conditions", "Healthy True ProbeSucceeded"},
 		} {
-			// The first link leads to the page that is already open, so its text does not show that the new one has loaded.
-			b.yields("window.previousPage = true", "true")
+			// The first link leads to the page that is already open, so its text does not show that
+			// the new one has loaded.
+			b.awaitValue("window.previousPage = true", "true")
 			b.click(fmt.Sprintf("a[href=%q]", page[0]))
-			b.yields("'previousPage' in window", "false")
-			b.sees(page[1], page[2])
-			b.yields("document.documentElement.scrollWidth <= innerWidth", "true")
+			b.awaitValue("'previousPage' in window", "false")
+			b.awaitText(page[1], page[2])
+			b.awaitValue("document.documentElement.scrollWidth <= innerWidth", "true")
 		}
-		b.sees("#events tbody", "ago")
+		b.awaitText("#events tbody", "ago")
 	}
+
 	b.do(chromedp.EmulateViewport(1360, 900))
 	b.visit("/proxies")
-	b.sees("#proxies", member.ExitAddress)
-	b.yields("(table => table.scrollWidth <= table.clientWidth)(document.querySelector('#proxies .scroll'))", "true")
+	b.awaitText("#proxies", member.ExitAddress)
+	b.awaitValue("(table => table.scrollWidth <= table.clientWidth)(document.querySelector('#proxies .scroll'))", "true")
 	b.do(chromedp.EmulateViewport(1440, 900))
+
 	const background = "getComputedStyle(document.body).backgroundColor"
-	b.yields(background, "rgb(245, 246, 250)")
+	b.awaitValue(background, "rgb(245, 246, 250)")
 	b.click("#theme")
 	b.visit("/")
-	b.yields(background, "rgb(13, 15, 22)")
-	b.yields("parseInt(document.querySelector('#tiles a:nth-child(2) b').innerText) > 0", "true")
-	b.sees("#tiles", "1 open connection, 1 lease")
+	b.awaitValue(background, "rgb(13, 15, 22)")
+
+	b.awaitValue("parseInt(document.querySelector('#tiles a:nth-child(2) b').innerText) > 0", "true")
+	b.awaitText("#tiles", "1 open connection, 1 lease")
 }
 
-// findAndClearBan returns how long the open page took to show the ban. It then uses only the keyboard.
+// findAndClearBan reports a ban, and then clears it using only the keyboard. It returns how long
+// the open page took to show the ban.
 func (b *browser) findAndClearBan() time.Duration {
 	member := b.members()[0]
 	b.visit("/sites")
-	b.sees("#cooldowns", "Nothing is in cooldown")
+	b.awaitText("#cooldowns", "Nothing is in cooldown")
+
 	began := time.Now()
 	b.must(b.api.ReportProxy(b.Context(), member.Namespace, member.Name, client.Report{Result: client.ResultBanned, Target: "shop.example"}))
-	b.sees("#cooldowns", "shop.example "+member.Name+" "+member.ExitAddress+" Banned")
-	b.sees("#sites", "shop.example 2 of 3")
+	b.awaitText("#cooldowns", "shop.example "+member.Name+" "+member.ExitAddress+" Banned")
+	b.awaitText("#sites", "shop.example 2 of 3")
 	took := time.Since(began)
 
 	eventually.True(b, "the tab key reaches the button", func() bool {
@@ -109,16 +118,18 @@ func (b *browser) findAndClearBan() time.Duration {
 		return focused == "Clear"
 	})
 	b.press(kb.Enter)
-	b.sees("dialog[open]", "Clear the cooldown of "+member.Name+"?")
+	b.awaitText("dialog[open]", "Clear the cooldown of "+member.Name+"?")
 	b.press(kb.Escape)
 	b.awaitRefresh()
+
 	if b.cooldowns("shop.example") != 1 {
 		b.Error("the cancelled action was performed")
 	}
+
 	b.press(kb.Enter)
-	b.sees("dialog[open]", "Clear the cooldown")
+	b.awaitText("dialog[open]", "Clear the cooldown")
 	b.press(kb.Tab + kb.Enter)
-	b.sees("#cooldowns", "Nothing is in cooldown")
+	b.awaitText("#cooldowns", "Nothing is in cooldown")
 	if b.cooldowns("shop.example") != 0 {
 		b.Error("the cooldown is still there")
 	}
@@ -127,7 +138,7 @@ func (b *browser) findAndClearBan() time.Duration {
 
 // awaitRefresh waits until the traffic has changed the page.
 func (b *browser) awaitRefresh() {
-	b.yields(fmt.Sprintf("document.querySelector('main').innerText !== %q", b.sees("main", "")), "true")
+	b.awaitValue(fmt.Sprintf("document.querySelector('main').innerText !== %q", b.awaitText("main", "")), "true")
 }
 
 func (b *browser) keepScrollFocusAndInput() {
@@ -135,47 +146,54 @@ func (b *browser) keepScrollFocusAndInput() {
 	b.visit("/proxies?sort=-bytes")
 	b.click("#search input")
 	b.press("pool=none")
-	b.sees("#proxies", "No proxy matches")
+	b.awaitText("#proxies", "No proxy matches")
 	b.press(strings.Repeat(kb.Backspace, 4) + "shop")
-	b.sees("#proxies", "All 3")
+	b.awaitText("#proxies", "All 3")
 	const state = "[scrollY, document.querySelector('.scroll').scrollLeft, document.activeElement.value, location.search].join(' ')"
 	const want = "150 120 pool=shop ?sort=-bytes&q=pool%3Dshop"
-	b.yields("scrollTo(0, 150), document.querySelector('.scroll').scrollLeft = 120, "+state, want)
+
+	b.awaitValue("scrollTo(0, 150), document.querySelector('.scroll').scrollLeft = 120, "+state, want)
 	b.awaitRefresh()
-	b.yields(state, want)
+	b.awaitValue(state, want)
 	b.do(chromedp.EmulateViewport(1440, 900))
 }
 
 func (b *browser) copyWorkingSnippet() {
 	gateway, _ := url.Parse(b.env["EGRESS_GATEWAY"])
 	password, _ := gateway.User.Password()
+
 	b.visit("/connect")
 	b.do(chromedp.SendKeys(chromedp.CSS("[name='attr.country']"), "de"), chromedp.SendKeys(chromedp.CSS("[name=session]"), "copied"),
 		chromedp.SendKeys(chromedp.CSS("[name=url]"), b.env["ORIGIN"]+"/"))
-	b.sees("#snippet", "default,country=de,session=copied:PASSWORD@"+gateway.Host+"' \\ '"+b.env["ORIGIN"]+"/'")
+	b.awaitText("#snippet", "default,country=de,session=copied:PASSWORD@"+gateway.Host+"' \\ '"+b.env["ORIGIN"]+"/'")
+
 	b.click("#copy")
-	exit, err := exec.Command("sh", "-c", b.yields("navigator.clipboard.readText()", password)).Output()
+	exit, err := exec.Command("sh", "-c", b.awaitValue("navigator.clipboard.readText()", password)).Output()
 	b.must(err)
+
 	session, err := b.api.Session(b.Context(), "copied")
 	if b.must(err); string(exit) != session.Proxy.ExitAddress {
 		b.Errorf("the snippet printed %q, and its session has the exit %s", exit, session.Proxy.ExitAddress)
 	}
+
 	hidden := fmt.Sprintf("!document.documentElement.outerHTML.includes(%q)", password)
-	b.yields(hidden, "true")
+	b.awaitValue(hidden, "true")
 	b.click("#reveal")
-	b.sees("#snippet", password)
+	b.awaitText("#snippet", password)
 	b.click("#reveal")
-	b.yields(hidden, "true")
+	b.awaitValue(hidden, "true")
 }
 
 func (b *browser) copyInspectedSnippet() {
 	b.visit("/connect?url=" + url.QueryEscape(b.env["HTTPS_ORIGIN"]+"/"))
 	b.do(chromedp.SendKeys(chromedp.CSS("[name=inspection]"), kb.End))
-	b.sees("#snippet", "default,mirror:PASSWORD@")
-	ca := b.yields("fetch(document.getElementById('ca').href).then((response) => response.text())", "BEGIN CERTIFICATE")
+	b.awaitText("#snippet", "default,mirror:PASSWORD@")
+
+	ca := b.awaitValue("fetch(document.getElementById('ca').href).then((response) => response.text())", "BEGIN CERTIFICATE")
 	b.must(os.WriteFile(filepath.Join(b.dir, "egress-ca.pem"), []byte(ca), 0o600))
+
 	b.click("#copy")
-	curl := exec.Command("sh", "-c", b.yields("navigator.clipboard.readText()", "--cacert"))
+	curl := exec.Command("sh", "-c", b.awaitValue("navigator.clipboard.readText()", "--cacert"))
 	curl.Dir = b.dir
 	page, err := curl.Output()
 	if b.must(err); !strings.HasPrefix(string(page), "127.") {
@@ -190,11 +208,11 @@ func (b *browser) scaleCordonAndRotate() {
 	b.press(kb.ArrowUp + kb.Enter)
 	b.confirm("Scale shop to 4?")
 	b.until("the pool has grown", "shop", &pool, func() bool { return pool.Status.ReadyReplicas == 4 })
-	b.sees("main", "4 ready of 4 desired")
+	b.awaitText("main", "4 ready of 4 desired")
 
 	// A number field also accepts other spellings of a whole number.
-	b.yields(`(field => (field.value = "1e1", field.form.requestSubmit(), "sent"))(document.querySelector("[name=replicas]"))`, "sent")
-	b.sees("dialog[open]", "Scale shop to 10?")
+	b.awaitValue(`(field => (field.value = "1e1", field.form.requestSubmit(), "sent"))(document.querySelector("[name=replicas]"))`, "sent")
+	b.awaitText("dialog[open]", "Scale shop to 10?")
 	b.click("dialog button:focus")
 
 	var proxy v1alpha1.Proxy
@@ -203,12 +221,12 @@ func (b *browser) scaleCordonAndRotate() {
 	b.click("[action$='/cordon'] button")
 	b.confirm("Cordon " + name + "?")
 	b.until("the proxy is cordoned", name, &proxy, func() bool { return proxy.Spec.Cordoned })
-	b.sees("#head", "Cordoned")
+	b.awaitText("#head", "Cordoned")
 	b.click("[action$='/uncordon'] button")
-	b.sees("#head", "Available")
+	b.awaitText("#head", "Available")
 	b.click("[action$='/rotate'] button")
 	b.confirm("Rotate " + name + "?")
-	b.sees("main", "There is no proxy "+name)
+	b.awaitText("main", "There is no proxy "+name)
 	if members := b.members(); len(members) != 4 || slices.ContainsFunc(members, func(p client.Proxy) bool { return p.Name == name }) {
 		b.Errorf("after the rotation of %s, the members are %v", name, members)
 	}
@@ -217,20 +235,22 @@ func (b *browser) scaleCordonAndRotate() {
 func (b *browser) surviveOperatorOutage() {
 	exit := b.members()[0].ExitAddress
 	b.visit("/proxies")
-	b.sees("#proxies", exit)
+	b.awaitText("#proxies", exit)
+
 	var up struct{ PID int }
 	b.must(json.Unmarshal([]byte(b.epx("up", "--detach", "-o", "json")), &up))
 	child, err := exec.Command("pgrep", "-x", "-P", strconv.Itoa(up.PID), "operator").Output()
 	b.must(err)
 	operator, err := strconv.Atoi(strings.TrimSpace(string(child)))
 	b.must(err)
+
 	func() {
 		b.must(syscall.Kill(operator, syscall.SIGSTOP))
 		defer syscall.Kill(operator, syscall.SIGCONT)
-		b.sees("#down", "The operator is not responding. This is the last data")
-		b.sees("#proxies", exit)
+		b.awaitText("#down", "The operator is not responding. This is the last data")
+		b.awaitText("#proxies", exit)
 	}()
-	b.sees("#status", "Live")
+	b.awaitText("#status", "Live")
 }
 
 // limitToUsersPermissions opens a console for a user who may only list the pools of one namespace.
@@ -242,6 +262,7 @@ func (w *world) limitToUsersPermissions() {
 	w.must(w.kube.Create(w.Context(), &rbacv1.RoleBinding{
 		ObjectMeta: name, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "viewer"}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "viewer"}},
 	}))
+
 	config, err := clientcmd.LoadFromFile(w.env["KUBECONFIG"])
 	w.must(err)
 	for _, user := range config.AuthInfos {
@@ -249,12 +270,13 @@ func (w *world) limitToUsersPermissions() {
 	}
 	file := filepath.Join(w.dir, "viewer")
 	w.must(clientcmd.WriteToFile(*config, file))
+
 	w.environ = append(w.environ, "DISCOVERY_TOKEN="+w.env["DISCOVERY_TOKEN"])
 	b := w.browse(w.start("console", "--kubeconfig", file, "--api", w.env["EGRESS_API"]))
 	b.visit("/providers")
-	b.sees("main", `User "viewer" cannot list`)
+	b.awaitText("main", `User "viewer" cannot list`)
 	b.visit("/pools")
 	b.click("[action$='/scale'] button")
 	b.confirm("Scale shop")
-	b.sees("#toast", `User "viewer" cannot patch`)
+	b.awaitText("#toast", `User "viewer" cannot patch`)
 }

@@ -28,6 +28,7 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 	if _, err := exec.LookPath("chromium"); err != nil || os.Getenv("BENCH") == "" {
 		t.Skip("runs in make test-console, and needs chromium")
 	}
+
 	dir := t.TempDir()
 	w := &world{T: t, bin: filepath.Join(dir, "bin"), dir: dir, environ: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir}}
 	w.must(programs.Install(t.Context(), w.bin, "epx"))
@@ -40,6 +41,7 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 			out.Write(make([]byte, pageSize.Load()))
 		}
 	})
+
 	proxy, list := netip.MustParseAddrPort(ports.Address(t)), filepath.Join(dir, "list.txt")
 	w.serveProxy(proxy, strings.TrimPrefix(site, "http://"))
 	w.must(os.WriteFile(list, []byte(proxy.String()), 0o600))
@@ -50,16 +52,16 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 	console := w.command("console")
 	b := w.browse(linkPattern.FindString(w.startInTerminal(console, "/login?code=")))
 
-	b.sees("#speed", "shop.example 1 of 1")
-	b.sees("#speed", "30/m")
-	b.sees("#tiles", "of 0.01")
+	b.awaitText("#speed", "shop.example 1 of 1")
+	b.awaitText("#speed", "30/m")
+	b.awaitText("#tiles", "of 0.01")
 	b.click(`#speed a[href^="/sites/shop.example"]`)
-	b.sees("main", "/item/")
+	b.awaitText("main", "/item/")
 	b.checkQuiet()
 
 	pageSize.Store(1e6)
-	b.yields("document.querySelector('#offline').hidden", "false")
-	b.sees("main", "/item/")
+	b.awaitValue("document.querySelector('#offline').hidden", "false")
+	b.awaitText("main", "/item/")
 	if err := console.Wait(); err != nil {
 		t.Errorf("epx console: %v", err)
 	}
@@ -69,7 +71,7 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 }
 
 // startInTerminal starts a command that writes to a terminal of its own, and returns its first line
-// with a text.
+// that contains text.
 func (w *world) startInTerminal(cmd *exec.Cmd, text string) string {
 	w.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)

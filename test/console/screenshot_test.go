@@ -24,19 +24,23 @@ var (
 	crawlFor    = flag.Duration("crawl", 5*time.Minute, "how long to crawl before the screenshots")
 )
 
-// TestScreenshots crawls imaginary sites through epx up, and then takes pictures in both themes, wide and at phone width.
+// TestScreenshots crawls simulated sites through epx up, and then takes screenshots in both themes,
+// at desktop and at phone width.
 func TestScreenshots(t *testing.T) {
 	if *screenshots == "" {
 		t.Skip("runs in make console-screenshot")
 	}
+
 	w := newWorld(t, 4)
 	w.must(os.MkdirAll(*screenshots, 0o755))
 	w.addSites(20, refusals())
 	w.crawl()
 	<-time.After(*crawlFor)
+
 	b := w.browse(linkPattern.FindString(w.epx("console")))
 	w.tightenBudget()
-	b.sees("#attention", "budget acme")
+	b.awaitText("#attention", "budget acme")
+
 	pages := [][2]string{
 		{"overview", "/"}, {"site", "/sites/shop.example"}, {"site-banned", "/sites/flights.example?result=banned"}, {"site-paced", "/sites/news.example"},
 		{"connect-mirror", "/connect?inspection=mirror"}, {"proxy", "/proxies/default/datacenter-02"}, {"member", "/proxies/default/" + w.members()[0].Name},
@@ -44,29 +48,32 @@ func TestScreenshots(t *testing.T) {
 	for _, name := range []string{"costs", "pools", "proxies", "sites", "principals", "providers", "connect"} {
 		pages = append(pages, [2]string{name, "/" + name})
 	}
+
 	for _, look := range []struct {
 		name, theme string
 		width       int64
 	}{{"light", "light", 1440}, {"dark", "dark", 1440}, {"phone-light", "light", 390}, {"phone-dark", "dark", 390}} {
-		b.yields("localStorage.theme = '"+look.theme+"'", look.theme)
+		b.awaitValue("localStorage.theme = '"+look.theme+"'", look.theme)
 		b.do(chromedp.EmulateViewport(look.width, 1040, chromedp.EmulateScale(1.5)))
 		for _, page := range pages {
 			b.visit(page[1])
-			b.sees("#head", "")
+			b.awaitText("#head", "")
 			b.screenshot(filepath.Join(*screenshots, page[0]+"-"+look.name+".png"))
 		}
 	}
 	b.checkQuiet()
 }
 
-// refusals describes the sites. shop.example forbids /account/, and blocks the whole datacenter. flights.example bans
-// an exit for a minute after about 80 requests.
+// refusals returns the function that decides which requests the sites refuse. shop.example forbids
+// /account/, and blocks the whole datacenter. flights.example bans an exit for a minute after about
+// 80 requests.
 func refusals() func(*http.Request, string, bool) bool {
 	var mu sync.Mutex
 	bannedUntil := map[string]time.Time{}
 	return func(r *http.Request, exit string, byVendor bool) bool {
 		mu.Lock()
 		defer mu.Unlock()
+
 		switch {
 		case r.Host == "shop.example":
 			return strings.HasPrefix(r.URL.Path, "/account/") || !byVendor
@@ -77,11 +84,13 @@ func refusals() func(*http.Request, string, bool) bool {
 	}
 }
 
-// crawl keeps fetching at a pace that rises and falls. news.example has more clients than its rate limit admits.
+// crawl keeps fetching at a pace that rises and falls. news.example has more clients than its rate
+// limit admits.
 func (w *world) crawl() {
 	w.epx("create", "site", "flights.example", "--cooldown", "90s", "--control-path", "/")
 	w.epx("create", "site", "shop.example", "--control-path", "/")
 	w.epx("create", "site", "news.example", "--rate", "8/s")
+
 	began := time.Now()
 	for i, site := range []struct {
 		below string
@@ -96,6 +105,7 @@ func (w *world) crawl() {
 			}
 		})
 	}
+
 	for i := range 12 {
 		w.repeat(10*time.Millisecond, func() { w.inspect("http://news.example/articles/") })
 		w.repeat(300*time.Millisecond, func() { w.fetch("http://maps.example/slow", simulated, "wait=0", fmt.Sprint("session=route-", i)) })

@@ -21,11 +21,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// simulated selects the proxies that lead every host name to one server on loopback. The pool's members would resolve the names.
+// simulated selects the proxies that connect every host name to one server on loopback. The pool's
+// members would look the names up in DNS instead.
 const simulated = "network=simulated"
 
-// addSites adds the source datacenter with n proxies, of which the last is down, and the rotating vendor acme in the next tier. Behind
-// them, every site responds with a page unless refuses says otherwise.
+// addSites adds the source datacenter with n proxies, of which the last is down, and the rotating
+// vendor acme in the next tier. Behind them, every site responds with a page unless refuses says
+// otherwise.
 func (w *world) addSites(n int, refuses func(r *http.Request, exit string, byVendor bool) bool) {
 	page, vendor := make([]byte, 96<<10), netip.MustParseAddr("127.0.83.1")
 	site := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -41,6 +43,7 @@ func (w *world) addSites(n int, refuses func(r *http.Request, exit string, byVen
 		}
 	}))
 	w.Cleanup(site.Close)
+
 	port := uint16(ports.Reserve(w))
 	for i := 1; i <= n; i++ {
 		exit := netip.AddrFrom4([4]byte{127, 0, 82, byte(i)})
@@ -54,6 +57,7 @@ func (w *world) addSites(n int, refuses func(r *http.Request, exit string, byVen
 			HealthCheck: &v1alpha1.HealthCheck{URL: "http://probe.example/ip", Interval: v1alpha1.NewDuration(5 * time.Second), Timeout: v1alpha1.NewDuration(2 * time.Second), ObserveExit: true},
 		}}))
 	}
+
 	endpoint, credentials := netip.AddrPortFrom(vendor, port), filepath.Join(w.dir, "acme")
 	w.serveProxy(endpoint, site.Listener.Addr().String())
 	w.must(os.WriteFile(credentials, []byte("user:password"), 0o600))
@@ -72,32 +76,32 @@ func (w *world) inspect(below string) {
 	w.fetch(fmt.Sprint(below, rand.IntN(100_000), "?token=secret"), simulated, "inspect", "wait=5")
 }
 
-// followBlockedSite goes from the overview to the cause of a block, and on to what it costs.
+// followBlockedSite navigates from the overview to the cause of a block, and then to its cost.
 func (b *browser) followBlockedSite() {
 	b.addSites(4, func(r *http.Request, _ string, byVendor bool) bool { return r.Host == "shop.example" && !byVendor })
 	b.epx("create", "site", "shop.example", "--rate", "5/s")
 	b.repeat(20*time.Millisecond, func() { b.inspect("http://shop.example/shoes/") })
 	b.visit("/")
-	b.sees("#attention", "shop.example blocks the source datacenter")
+	b.awaitText("#attention", "shop.example blocks the source datacenter")
 	b.click("#attention a[href='/sites/shop.example']")
-	b.sees("#groups", "datacenter source Blocked")
-	b.sees("#groups", "1 4 per GB")
-	b.sees("#busiest", "acme")
-	b.sees("#pace", "5/s")
-	b.yields("document.querySelector('#results .bar.ok') !== null", "true")
-	b.sees("#requests", "GET /shoes/")
+	b.awaitText("#groups", "datacenter source Blocked")
+	b.awaitText("#groups", "1 4 per GB")
+	b.awaitText("#busiest", "acme")
+	b.awaitText("#pace", "5/s")
+	b.awaitValue("document.querySelector('#results .bar.ok') !== null", "true")
+	b.awaitText("#requests", "GET /shoes/")
 	b.click("#requests a[href*='result=banned']")
-	b.sees("#requests tbody", "403")
-	b.yields("document.body.innerText.includes('token=secret')", "false")
+	b.awaitText("#requests tbody", "403")
+	b.awaitValue("document.body.innerText.includes('token=secret')", "false")
 	b.pauseRequests()
 
 	b.click("#nav a[href='/costs']")
-	b.sees("#budgets", "acme default Available")
-	b.sees("#bill", "shop.example 0.")
+	b.awaitText("#budgets", "acme default Available")
+	b.awaitText("#bill", "shop.example 0.")
 	b.click("#bill a[href*='by=group']")
-	b.sees("#bill", "default/proxy/acme 0.")
+	b.awaitText("#bill", "default/proxy/acme 0.")
 	b.epx("create", "budget", "acme", "--limit", "0.0001/day")
-	b.sees("#budgets", "acme default Spent 100%")
+	b.awaitText("#budgets", "acme default Spent 100%")
 
 	b.do(chromedp.EmulateViewport(375, 800))
 	for _, page := range [][3]string{
@@ -105,21 +109,23 @@ func (b *browser) followBlockedSite() {
 		{"/sites", "#sites", "5/s"}, {"/sites/shop.example", "#groups", "acme proxy Budget spent"}, {"/costs?period=month", "#bill", "shop.example"},
 	} {
 		b.visit(page[0])
-		b.sees(page[1], page[2])
-		b.yields("document.documentElement.scrollWidth <= innerWidth", "true")
+		b.awaitText(page[1], page[2])
+		b.awaitValue("document.documentElement.scrollWidth <= innerWidth", "true")
 	}
 }
 
-// pauseRequests checks that the list stands still while the rest of the page goes on.
+// pauseRequests checks that the paused list of requests stays the same while the rest of the page
+// is refreshed.
 func (b *browser) pauseRequests() {
 	b.click("#requests .tabs a")
-	b.sees("#requests [aria-current]", "All")
+	b.awaitText("#requests [aria-current]", "All")
 	b.click("#hold")
-	paused := b.sees("#requests tbody", "GET")
+	paused := b.awaitText("#requests tbody", "GET")
 	unchanged := fmt.Sprintf("document.querySelector('#requests tbody').innerText === %q", paused)
 	b.awaitRefresh()
 	b.awaitRefresh()
-	b.yields(unchanged, "true")
+	b.awaitValue(unchanged, "true")
+
 	b.click("#hold")
-	b.yields(unchanged, "false")
+	b.awaitValue(unchanged, "false")
 }

@@ -35,12 +35,12 @@ import (
 
 var linkPattern = regexp.MustCompile(`http://\S+/login\?code=\S+`)
 
-// world is a running epx up with the pool shop.
+// world is a running epx up with a pool named shop.
 type world struct {
 	*testing.T
 	bin, dir string
 	environ  []string
-	// env is what epx env prints, and link the one that epx up printed.
+	// env has the variables that epx env prints. link is the console's login link that epx up printed.
 	env  map[string]string
 	link string
 	api  *client.Client
@@ -54,9 +54,11 @@ func newWorld(t *testing.T, poolSize int) *world {
 	w := &world{T: t, bin: filepath.Join(dir, "bin"), dir: dir}
 	w.must(err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
+
 	if out, err := exec.Command("go", "build", "-o", w.bin+"/", "../../cmd/...").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
+
 	controlPlane, err := assets.Ensure(t.Context(), os.Stderr)
 	w.must(err)
 	w.environ = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "EPX_DATA_DIR=" + filepath.Join(dir, "data"), "KUBEBUILDER_ASSETS=" + controlPlane}
@@ -64,10 +66,12 @@ func newWorld(t *testing.T, poolSize int) *world {
 	// In the foreground, epx up also stops when the test is interrupted.
 	w.link = w.start("up", "--demo", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0")
 	t.Cleanup(func() { w.epx("down", "--destroy") })
+
 	w.must(json.Unmarshal([]byte(w.epx("env", "-o", "json")), &w.env))
 	w.api, err = client.New(client.Options{BaseURL: w.env["EGRESS_API"], Token: w.env["DISCOVERY_TOKEN"]})
 	w.must(err)
 	t.Cleanup(func() { w.api.Close(context.Background()) })
+
 	config, err := clientcmd.BuildConfigFromFlags("", w.env["KUBECONFIG"])
 	w.must(err)
 	config.QPS = -1
@@ -76,6 +80,7 @@ func newWorld(t *testing.T, poolSize int) *world {
 	w.must(v1alpha1.AddToScheme(kinds))
 	w.kube, err = kube.New(config, kube.Options{Scheme: kinds})
 	w.must(err)
+
 	w.epx("create", "pool", "shop", "--provider=local", "--replicas", strconv.Itoa(poolSize), "--port", strconv.Itoa(ports.Reserve(t)), "--attr", "country=de")
 	return w
 }
@@ -113,12 +118,14 @@ func (w *world) start(args ...string) string {
 	w.must(err)
 	cmd.Stderr = w.Output()
 	w.must(cmd.Start())
+
 	w.Cleanup(func() {
 		cmd.Process.Signal(syscall.SIGTERM)
 		if err := cmd.Wait(); err != nil {
 			w.Errorf("epx %v: %v", args, err)
 		}
 	})
+
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if link := linkPattern.FindString(lines.Text()); link != "" {
 			return link
@@ -154,7 +161,8 @@ func (w *world) cooldowns(target string) (n int) {
 	return n
 }
 
-// fetch requests a page through the gateway, and returns the proxy that served it as namespace/name, or "" if none did.
+// fetch requests a page through the gateway, and returns the proxy that served it as
+// namespace/name, or "" if none did.
 func (w *world) fetch(page string, parameters ...string) string {
 	proxy, _ := url.Parse(w.env["EGRESS_GATEWAY"])
 	password, _ := proxy.User.Password()
@@ -164,6 +172,7 @@ func (w *world) fetch(page string, parameters ...string) string {
 	if err != nil {
 		return ""
 	}
+
 	defer resp.Body.Close()
 	io.Copy(io.Discard, resp.Body)
 	return resp.Header.Get("X-Egress-Proxy")
