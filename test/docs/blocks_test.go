@@ -22,7 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// TestJSON: blocks of JSON are JSON.
+// TestJSON checks that every JSON block is valid.
 func TestJSON(t *testing.T) {
 	found := 0
 	for _, p := range pages(t) {
@@ -36,13 +36,14 @@ func TestJSON(t *testing.T) {
 			}
 		}
 	}
+
 	if found == 0 {
 		t.Fatal("no block of JSON was found")
 	}
 }
 
-// TestYAML: blocks of YAML can be read, and are what they seem: a configuration of providers can be built, a file of tokens be
-// loaded, and a manifest be applied to a real API server.
+// TestYAML checks that every YAML block can be parsed and used. It builds each provider
+// configuration, loads each token file, and applies each manifest to a real API server.
 func TestYAML(t *testing.T) {
 	configs, tokens, manifests := 0, 0, 0
 	for _, p := range pages(t) {
@@ -68,6 +69,7 @@ func TestYAML(t *testing.T) {
 			}
 		}
 	}
+
 	if configs < 4 || tokens < 1 || manifests < 4 {
 		t.Fatalf("only %d configurations, %d files of tokens and %d manifests were found", configs, tokens, manifests)
 	}
@@ -75,10 +77,11 @@ func TestYAML(t *testing.T) {
 
 var heredoc = regexp.MustCompile(`(?ms)kubectl [^\n]*apply [^\n]*-f - *<<'?EOF'?\n(.*?)^EOF$`)
 
-// variable is one of the shell's. Those in manifests are addresses.
+// variable matches a shell variable. In the manifests, those always stand for addresses.
 var variable = regexp.MustCompile(`\$[A-Z_]+`)
 
-// yamlOf returns the blocks of YAML, and what blocks of commands give to kubectl.
+// yamlOf returns the YAML blocks of a page, and the here documents that its commands pass to
+// kubectl apply.
 func yamlOf(p page) []block {
 	var out []block
 	for _, b := range p.blocks {
@@ -95,7 +98,7 @@ func yamlOf(p page) []block {
 	return out
 }
 
-// documents reads the documents of a block. One that is no mapping counts as empty.
+// documents parses the YAML documents of a block. It leaves out those that are not mappings.
 func documents(t *testing.T, at, text string) []map[string]any {
 	t.Helper()
 	var out []map[string]any
@@ -115,14 +118,14 @@ func documents(t *testing.T, at, text string) []map[string]any {
 	}
 }
 
-// stateDir is the one key whose value is made when it is missing.
+// stateDir matches the only key that names a directory which a provider creates if it is missing.
 var stateDir = regexp.MustCompile(`(stateDir: ).*`)
 
 func factories() map[string]registry.Factory {
 	return providers.Factories(providers.Settings{})
 }
 
-// build makes the providers of a configuration, which dials nothing.
+// build creates the providers of a configuration. That opens no connection.
 func build(t *testing.T, text string) error {
 	t.Helper()
 	_, err := registryOf(t, text)
@@ -136,10 +139,13 @@ func registryOf(t *testing.T, text string) (*registry.Registry, error) {
 	if err := os.WriteFile(binary, []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	t.Setenv("KUBECONFIG", controlplane.Kubeconfig(t))
 	text = stateDir.ReplaceAllString(text, "${1}"+filepath.Join(dir, "state"))
-	text = strings.ReplaceAll(text, "sourceRanges: []", "sourceRanges: [198.19.0.7/32]") // The reader has to fill it in.
+	// The reader has to fill it in.
+	text = strings.ReplaceAll(text, "sourceRanges: []", "sourceRanges: [198.19.0.7/32]")
+
 	entries, err := registry.Parse([]byte(text), registry.Types(factories()))
 	if err != nil {
 		return nil, err

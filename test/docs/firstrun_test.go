@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// A provider with an empty list does not load, whereas one with example addresses would rent machines that nobody can reach.
+// A provider with an empty sourceRanges fails to load, whereas one with example addresses would
+// rent machines that nobody can reach.
 func TestSamples_LeaveTheClientNetworksToTheReader(t *testing.T) {
 	for _, file := range []string{
 		"config/samples/providers-config.yaml", "config/samples/proxy_gcp.yaml", "config/samples/overlay-gcp/providers.yaml",
@@ -24,17 +25,20 @@ func TestSamples_LeaveTheClientNetworksToTheReader(t *testing.T) {
 }
 
 func TestSamples_PoolsHaveRoomToRotate(t *testing.T) {
-	// The number of machines of the sample's type that a new account may have, according to the provider's page.
+	// The number of machines of the sample's type that a new account may have, according to the
+	// provider's page.
 	newAccount := map[string]int{"aws": 2, "digitalocean": 3, "hetzner": 5}
 	for name, overlay := range map[string]string{"aws": "clouds", "digitalocean": "clouds", "hetzner": "clouds", "gcp": "gcp"} {
 		var pool v1alpha1.ProxyPool
 		if err := yaml.UnmarshalStrict([]byte(read(t, "config/samples/proxypool_"+name+".yaml")), &pool); err != nil {
 			t.Fatal(err)
 		}
+
 		peak := peakOf(t, pool.Spec)
 		if limit, ok := newAccount[name]; ok && peak > limit {
 			t.Errorf("the %s pool needs %d machines to rotate, and a new account has %d", name, peak, limit)
 		}
+
 		entry := regexp.MustCompile(`name: ` + pool.Spec.Template.Spec.Provider + `\n.*\n[# ]*maxInstances: (\d+)`)
 		for _, file := range []string{"config/samples/providers-config.yaml", "config/samples/overlay-" + overlay + "/providers.yaml"} {
 			found := entry.FindStringSubmatch(read(t, file))
@@ -58,6 +62,7 @@ func peakOf(t *testing.T, spec v1alpha1.ProxyPoolSpec) int {
 	if spec.Strategy != nil && spec.Strategy.MaxSurge != nil {
 		surge = spec.Strategy.MaxSurge
 	}
+
 	extra, err := intstr.GetScaledValueFromIntOrPercent(surge, int(*size), true)
 	if err != nil {
 		t.Fatal(err)

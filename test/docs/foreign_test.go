@@ -1,10 +1,10 @@
 package docs
 
-// What pages name and other programs own.
+// These are names that the pages mention, but that belong to other programs.
 var (
 	foreign = []string{
 		"ignoreHTTPSErrors", // an option of Playwright
-		// Kubernetes and its kin.
+		// Kubernetes and related projects.
 		"subPath", "imagePullSecrets", "holderIdentity", "renewTime", "podMonitorSelector", "podMonitorNamespaceSelector", "ruleSelector",
 		"Terminating",                       // a phase of namespaces
 		"status.patch",                      // a span
@@ -28,9 +28,9 @@ var (
 		"--proxy-user", "--proxy-pinnedpubkey", "--cacert", "--insecure", "--connect-timeout", "--noproxy", "--max-time", // curl
 	}
 
-	// foreignGroups are those of kinds that a bare API server does not have.
+	// foreignGroups are the API groups of the kinds that a plain API server does not have.
 	foreignGroups = []string{"kustomize.config.k8s.io", "monitoring.coreos.com"}
 
-	// madeByReaders is the folder that comes into being by following a page.
+	// madeByReaders is the directory that readers create when they follow a page.
 	madeByReaders = "config/samples/mine"
 )

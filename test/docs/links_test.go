@@ -21,14 +21,15 @@ var (
 	namedHere = regexp.MustCompile(`<a (?:id|name)="([^"]+)"`)
 )
 
-// TestLinks: every relative link leads to a file of the repository and to a heading there. Links to elsewhere are not followed,
-// but have to be https.
+// TestLinks checks that every relative link leads to a file of the repository, and to an existing
+// heading if it has an anchor. External links are not followed, but must use https.
 func TestLinks(t *testing.T) {
 	all := pages(t)
 	anchors := map[string]map[string]bool{}
 	for _, p := range all {
 		anchors[p.path] = anchorsOf(p)
 	}
+
 	checked := 0
 	for _, p := range all {
 		prose := codeSpan.ReplaceAllStringFunc(p.prose, func(s string) string { return strings.Repeat("x", len(s)) })
@@ -39,12 +40,13 @@ func TestLinks(t *testing.T) {
 			}
 		}
 	}
+
 	if checked < 300 {
 		t.Fatalf("only %d links were found", checked)
 	}
 }
 
-// broken says what is wrong with a link, "" for nothing.
+// broken says what is wrong with a link. It returns "" if the link works.
 func broken(from, target string, anchors map[string]map[string]bool) string {
 	u, err := url.Parse(target)
 	switch {
@@ -55,6 +57,7 @@ func broken(from, target string, anchors map[string]map[string]bool) string {
 	case u.Scheme != "" || u.Host != "":
 		return "neither https nor a file of this repository"
 	}
+
 	file := from
 	if u.Path != "" {
 		file = path.Join(path.Dir(from), u.Path)
@@ -65,6 +68,7 @@ func broken(from, target string, anchors map[string]map[string]bool) string {
 	if _, err := os.Stat(filepath.Join(root, filepath.FromSlash(file))); err != nil {
 		return "there is no " + file
 	}
+
 	if u.Fragment == "" {
 		return ""
 	}
@@ -78,8 +82,9 @@ func broken(from, target string, anchors map[string]map[string]bool) string {
 	return ""
 }
 
-// anchorsOf returns what the forge makes of headings: letters, digits, hyphens and underscores in lower case, blanks as
-// hyphens, and a number behind one that is there already.
+// anchorsOf returns the anchors that a Git hosting site generates for the headings of a page. An
+// anchor keeps letters, digits, hyphens and underscores in lower case, and has a hyphen for each
+// space. A repeated anchor gets a number at its end.
 func anchorsOf(p page) map[string]bool {
 	out, times := map[string]bool{}, map[string]int{}
 	for _, m := range heading.FindAllStringSubmatch(p.prose, -1) {
@@ -93,6 +98,7 @@ func anchorsOf(p page) map[string]bool {
 				b.WriteRune(r)
 			}
 		}
+
 		anchor := b.String()
 		if n := times[anchor]; n > 0 {
 			out[anchor+"-"+itoa(n)] = true
@@ -101,6 +107,7 @@ func anchorsOf(p page) map[string]bool {
 		}
 		times[anchor]++
 	}
+
 	for _, m := range namedHere.FindAllStringSubmatch(p.prose, -1) {
 		out[m[1]] = true
 	}

@@ -12,13 +12,14 @@ import (
 
 func TestMain(m *testing.M) { controlplane.Main(m) }
 
-// dryRun has the API server take a manifest as far as it can without keeping it: unknown members are errors there, too.
+// dryRun has the API server validate a manifest without storing it. Unknown fields count as errors.
 func dryRun(t *testing.T, doc map[string]any) error {
 	t.Helper()
 	u := &unstructured.Unstructured{Object: doc}
 	if slices.Contains(foreignGroups, u.GroupVersionKind().Group) {
 		return nil
 	}
+
 	cluster, err := client.New(controlplane.Config(t), client.Options{})
 	if err != nil {
 		return err
@@ -28,7 +29,8 @@ func dryRun(t *testing.T, doc map[string]any) error {
 		return err
 	}
 	if mapping.Scope.Name() == "namespace" {
-		u.SetNamespace("default") // the one that is there
+		u.SetNamespace("default") // This namespace always exists.
 	}
+
 	return client.WithFieldValidation(cluster, "Strict").Create(t.Context(), u, client.DryRunAll)
 }

@@ -15,7 +15,7 @@ import (
 var (
 	word = regexp.MustCompile(`[A-Za-z_][A-Za-z0-9_]*`)
 
-	// What a span has to be to count as a name of this kind.
+	// These patterns decide which kind of name a code span is.
 	envName     = regexp.MustCompile(`^\$?\{?([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)\}?(?:=.*)?$`)
 	camelName   = regexp.MustCompile(`^[A-Z]+[a-z0-9]+(?:[A-Z][A-Za-z0-9]*)*$`)
 	memberName  = regexp.MustCompile(`^[a-z]+[a-zA-Z0-9]*(?:[.\[][A-Za-z0-9.\[\]]+)?$`)
@@ -25,12 +25,13 @@ var (
 	metricName  = regexp.MustCompile(`proxy_operator_[a-z0-9_]+`)
 	fieldName   = regexp.MustCompile(`^(?:spec|status)(?:\.[A-Za-z]+(?:\[\])?)+$`)
 	ownKey      = regexp.MustCompile(`(?:^|[^.a-z])crawl\.example\.com/([a-z][a-z-]*)`)
-	// In code a key is written out, or is made of the group's name.
+	// In code, a key is either written out or built from the constant Group.
 	ownKeyInCode = regexp.MustCompile(`crawl\.example\.com/([a-z][a-z-]*)|Group \+ "/([a-z-]+)"`)
 	upper        = regexp.MustCompile(`[A-Z]`)
 )
 
-// vocabulary is every word of what is neither a page nor these tests.
+// vocabulary returns every word of the repository's files, and the text of each file. It leaves out
+// the pages, pictures, checksums and these tests.
 func vocabulary(t *testing.T) (words map[string]bool, text map[string]string) {
 	t.Helper()
 	words, text = map[string]bool{}, map[string]string{}
@@ -47,14 +48,16 @@ func vocabulary(t *testing.T) (words map[string]bool, text map[string]string) {
 	return words, text
 }
 
-// TestNames: what a page has in code style and looks like one of our names is one. A condition, a reason, a member of an object or
-// of a configuration, a variable: each of these has to be in the code somewhere, letter by letter.
+// TestNames checks each code span that looks like one of our names, such as a condition, a reason,
+// a variable, or a field of an object or a configuration. The name must appear somewhere in the
+// code with the same spelling.
 func TestNames(t *testing.T) {
 	words, _ := vocabulary(t)
-	// The names of these are made of the flags'.
+	// The names of these variables are derived from the flags, so the code does not contain them.
 	for _, name := range regexp.MustCompile("EPX_[A-Z_]+").FindAllString(read(t, "docs/reference/flags.md"), -1) {
 		words[name] = true
 	}
+
 	checked := 0
 	for _, p := range pages(t) {
 		for _, s := range p.spans() {
@@ -66,12 +69,13 @@ func TestNames(t *testing.T) {
 			}
 		}
 	}
+
 	if checked < 500 {
 		t.Fatalf("only %d names were found", checked)
 	}
 }
 
-// namesIn returns what has to exist of a span, nothing for one that is no name.
+// namesIn returns the names in a code span that must exist. It returns nil if the span is not a name.
 func namesIn(s string) []string {
 	if m := envName.FindStringSubmatch(s); m != nil {
 		return m[1:2]
@@ -85,7 +89,7 @@ func namesIn(s string) []string {
 	return nil
 }
 
-// TestFields: a span that begins with spec or status is a member of one of the kinds of objects, by their CRDs.
+// TestFields checks that each code span which begins with spec or status is a field in one of the CRDs.
 func TestFields(t *testing.T) {
 	known := map[string]bool{}
 	for _, plural := range []string{"proxies", "proxypools", "sites", "budgets", "providerhealths"} {
@@ -95,6 +99,7 @@ func TestFields(t *testing.T) {
 		}
 		addFields(known, "", crd.Spec.Versions[0].Schema.OpenAPIV3Schema)
 	}
+
 	checked := 0
 	for _, p := range pages(t) {
 		for _, s := range p.spans() {
@@ -107,6 +112,7 @@ func TestFields(t *testing.T) {
 			}
 		}
 	}
+
 	if checked < 100 {
 		t.Fatalf("only %d members were found", checked)
 	}
@@ -123,7 +129,8 @@ func addFields(known map[string]bool, prefix string, schema *apiextensionsv1.JSO
 	}
 }
 
-// TestFlags: a span that begins with -- is a flag of one of our programs, or of another program that is listed.
+// TestFlags checks that each code span which begins with -- is a flag of one of our programs, or is
+// listed in foreignFlags.
 func TestFlags(t *testing.T) {
 	flags := ownFlags(t)
 	check := func(p page, line int, text string) {
@@ -131,6 +138,7 @@ func TestFlags(t *testing.T) {
 			t.Errorf("%s: none of our programs has a flag %s", p.at(line), m[1])
 		}
 	}
+
 	for _, p := range pages(t) {
 		for _, s := range p.spans() {
 			check(p, s.line, s.text)
@@ -148,7 +156,8 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// ownFlags are those of the generated tables of the operator, the gateway and epx, and those in the source of egress-proxy.
+// ownFlags returns the flags in the generated tables of the operator, the gateway and epx, and
+// those in the source of egress-proxy.
 func ownFlags(t *testing.T) map[string]bool {
 	t.Helper()
 	flags := map[string]bool{}
@@ -159,6 +168,7 @@ func ownFlags(t *testing.T) map[string]bool {
 	if len(flags) < 30 {
 		t.Fatalf("docs/reference/flags.md has only %d flags", len(flags))
 	}
+
 	const proxy = "internal/dataplane/egressproxy"
 	own := len(flags)
 	walk(t, func(p string) {
@@ -168,13 +178,15 @@ func ownFlags(t *testing.T) map[string]bool {
 			}
 		}
 	})
+
 	if len(flags) == own {
 		t.Fatalf("no flag was found in %s", proxy)
 	}
 	return flags
 }
 
-// TestMetrics: metrics are in docs/reference/metrics.md, which is generated, or are made of them by a recording rule.
+// TestMetrics checks that each metric which a page names is in the generated
+// docs/reference/metrics.md, or is derived from one of those by a histogram or a recording rule.
 func TestMetrics(t *testing.T) {
 	known := map[string]bool{}
 	for _, m := range metricName.FindAllString(read(t, "docs/reference/metrics.md"), -1) {
@@ -182,6 +194,7 @@ func TestMetrics(t *testing.T) {
 			known[m+suffix] = true
 		}
 	}
+
 	for _, p := range pages(t) {
 		text := read(t, p.path)
 		for _, m := range metricName.FindAllStringIndex(text, -1) {
@@ -193,7 +206,8 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestKeys: labels, annotations and finalizers of our own are in the code, or in manifests where only these know them.
+// TestKeys checks that each of our labels, annotations and finalizers which a page names is in the
+// code, or in a manifest if only manifests use it.
 func TestKeys(t *testing.T) {
 	_, text := vocabulary(t)
 	known := map[string]bool{}
@@ -204,6 +218,7 @@ func TestKeys(t *testing.T) {
 			}
 		}
 	}
+
 	for _, p := range pages(t) {
 		text := read(t, p.path)
 		for _, m := range ownKey.FindAllStringSubmatchIndex(text, -1) {
@@ -214,7 +229,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// TestMakeTargets: what a page has make do is a target.
+// TestMakeTargets checks that each target which a page passes to make is in the Makefile.
 func TestMakeTargets(t *testing.T) {
 	targets := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^([a-z0-9-]+):`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
@@ -227,6 +242,7 @@ func TestMakeTargets(t *testing.T) {
 			}
 		}
 	}
+
 	for _, p := range pages(t) {
 		for _, s := range p.spans() {
 			check(p, s.line, s.text)
@@ -242,7 +258,7 @@ func TestMakeTargets(t *testing.T) {
 	}
 }
 
-// TestPaths: files and folders of the repository that a page names are there.
+// TestPaths checks that each file and directory of the repository which a page names exists.
 func TestPaths(t *testing.T) {
 	checked := 0
 	for _, p := range pages(t) {
@@ -256,6 +272,7 @@ func TestPaths(t *testing.T) {
 			}
 		}
 	}
+
 	if checked < 15 {
 		t.Fatalf("only %d paths were found", checked)
 	}

@@ -11,10 +11,11 @@ import (
 
 const root = "../.."
 
-// page is a Markdown file taken apart.
+// page is a parsed Markdown file.
 type page struct {
-	path string // from the root of the repository
-	// prose is the text without its fenced blocks and with as many lines.
+	path string // relative to the root of the repository
+	// prose is the text with its fenced blocks replaced by empty lines, so that the line numbers
+	// stay the same.
 	prose  string
 	blocks []block
 }
@@ -22,11 +23,11 @@ type page struct {
 // block is a fenced block.
 type block struct {
 	language string
-	line     int // of its first line
+	line     int // the number of the first line inside the fences
 	text     string
 }
 
-// at names a place for a message.
+// at returns the file and line for an error message.
 func (p page) at(line int) string { return p.path + ":" + itoa(line) }
 
 // span is text in code style within prose.
@@ -36,21 +37,22 @@ type span struct {
 }
 
 var (
-	fence    = regexp.MustCompile("^ *```([a-z]*)$")
-	codeSpan = regexp.MustCompile("`([^`]+)`")
-	ws       = regexp.MustCompile(`\s+`)
+	fence      = regexp.MustCompile("^ *```([a-z]*)$")
+	codeSpan   = regexp.MustCompile("`([^`]+)`")
+	whitespace = regexp.MustCompile(`\s+`)
 )
 
-// spans returns what stands in code style, a line break in it counting as a blank.
+// spans returns the code spans of the page. A line break within a span counts as a space.
 func (p page) spans() []span {
 	var out []span
 	for _, m := range codeSpan.FindAllStringSubmatchIndex(p.prose, -1) {
-		out = append(out, span{ws.ReplaceAllString(p.prose[m[2]:m[3]], " "), lineAt(p.prose, m[0])})
+		out = append(out, span{whitespace.ReplaceAllString(p.prose[m[2]:m[3]], " "), lineAt(p.prose, m[0])})
 	}
 	return out
 }
 
-// pages returns every Markdown file of the repository. That there are few means that they are not found.
+// pages returns every Markdown file of the repository. It fails the test if it finds few, because
+// the search is then broken.
 func pages(t *testing.T) []page {
 	t.Helper()
 	var all []page
@@ -59,6 +61,7 @@ func pages(t *testing.T) []page {
 			all = append(all, parse(t, path, read(t, path)))
 		}
 	})
+
 	if len(all) < 50 {
 		t.Fatalf("only %d pages were found", len(all))
 	}
@@ -85,14 +88,17 @@ func parse(t *testing.T, path, text string) page {
 		}
 		prose.WriteByte('\n')
 	}
+
 	if in != nil {
 		t.Errorf("%s: the block that begins on line %d has no end", path, in.line-1)
 	}
+
 	p.prose = prose.String()
 	return p
 }
 
-// walk calls f for every file but what is built or belongs to git, with its path from the root.
+// walk calls f with the path of every file, relative to the root. It skips .git, build output,
+// testdata and the directory that readers create.
 func walk(t *testing.T, f func(path string)) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -103,6 +109,7 @@ func walk(t *testing.T, f func(path string)) {
 		if err != nil {
 			return err
 		}
+
 		if d.IsDir() && (rel == ".git" || rel == "bin" || rel == "dist" || rel == "config/samples/mine" || d.Name() == "testdata") {
 			return fs.SkipDir
 		}

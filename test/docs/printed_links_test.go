@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// printedLinks lists the links in the programs, alerts, dashboards, charts and samples of every release since d928ec2.
-// Installed copies keep showing them, so a line is never removed.
+// printedLinks lists the links in the programs, alerts, dashboards, charts and samples of every
+// release since d928ec2. Installed copies keep showing them, so a line is never removed.
 const printedLinks = "test/docs/testdata/printed-links.txt"
 
 var (
@@ -21,6 +21,7 @@ func TestPrintedLinks_KeepWorking(t *testing.T) {
 	for _, p := range pages(t) {
 		anchors[p.path] = anchorsOf(p)
 	}
+
 	for target := range strings.FieldsSeq(read(t, printedLinks)) {
 		if why := broken("README.md", target, anchors); why != "" {
 			t.Errorf("a release links to %s, but %s", target, why)

@@ -35,18 +35,21 @@ func TestTheListsOfProviderTypesAgree(t *testing.T) {
 			}
 		}
 	}
+
 	slices.Sort(described)
 	if implemented := registry.Types(factories()); !slices.Equal(described, implemented) {
 		t.Errorf("package catalog describes %q, but package providers implements %q", described, implemented)
 	}
 }
 
-// TestTheFeatureMatrix: what docs/providers/README.md says each provider can do is what its type can do, as far as that shows there.
+// TestTheFeatureMatrix checks the table of features in docs/providers/README.md against the
+// providers' Go types, for the features that an interface shows.
 func TestTheFeatureMatrix(t *testing.T) {
 	types := []reflect.Type{
 		reflect.TypeFor[*local.Provider](), reflect.TypeFor[*kubernetes.Provider](), reflect.TypeFor[*gcp.Provider](), reflect.TypeFor[*kvm.Provider](),
 		reflect.TypeFor[*cloudvm.Provider](), // aws, digitalocean and hetzner
 	}
+
 	page := read(t, "docs/providers/README.md")
 	for row, able := range map[string]reflect.Type{
 		"Updates credentials in place":           reflect.TypeFor[provider.CredentialUpdater](),
@@ -66,7 +69,8 @@ func TestTheFeatureMatrix(t *testing.T) {
 	}
 }
 
-// TestTheReasons: docs/operations/troubleshooting.md has a row for each reason that a condition of a Proxy can have.
+// TestTheReasons checks that docs/operations/troubleshooting.md has a row for each reason that a
+// condition of a Proxy can have.
 func TestTheReasons(t *testing.T) {
 	page := read(t, "docs/operations/troubleshooting.md")
 	found := 0
@@ -76,6 +80,7 @@ func TestTheReasons(t *testing.T) {
 			t.Errorf("docs/operations/troubleshooting.md has no row for the reason %s", m[1])
 		}
 	}
+
 	if found < 20 {
 		t.Fatalf("only %d reasons were found in api/v1alpha1/names.go", found)
 	}

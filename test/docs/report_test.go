@@ -16,8 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// fillWithFieldNames sets each text below v to the name of its field in angle brackets, so that a
-// field which is added later is tested too.
+// fillWithFieldNames sets each string within v to the name of its field in angle brackets, so that
+// a field which is added later is tested too.
 func fillWithFieldNames(v reflect.Value, name string) {
 	switch v.Kind() {
 	case reflect.String:

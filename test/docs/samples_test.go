@@ -57,7 +57,7 @@ func TestSamples_TheSiteAndTheBudgetAreAdmitted(t *testing.T) {
 	}
 }
 
-// The sample of a providers file works as it is, and with the comment signs taken from its entries.
+// The sample providers file must work as it is, and also with its entries uncommented.
 func TestEveryTypeHasASampleEntry(t *testing.T) {
 	sample := read(t, "config/samples/providers-config.yaml")
 	all := regexp.MustCompile(`(?m)^# (- name:|  )`).ReplaceAllString(sample, "$1")
@@ -66,6 +66,7 @@ func TestEveryTypeHasASampleEntry(t *testing.T) {
 			t.Errorf("no entry of type %s", name)
 		}
 	}
+
 	r, err := registryOf(t, all)
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +76,7 @@ func TestEveryTypeHasASampleEntry(t *testing.T) {
 			t.Errorf("the descriptor of %s needs UpdatesCredentials: %t", h.Type, updates)
 		}
 	}
-	// A kvm host's optional keys are commented out once more, and its bridge replaces its network.
+	// A kvm host's optional keys are commented out twice. Its key bridge replaces the key network.
 	_, hypervisors, _ := strings.Cut(all, "- name: hypervisors\n")
 	hypervisors, _, _ = strings.Cut(strings.ReplaceAll(hypervisors, "      network: egress\n", ""), "# A Compute Engine VM")
 	hypervisors = "providers:\n- name: hypervisors\n" + regexp.MustCompile("(?m)^( *)# ([a-zA-Z]+: )").ReplaceAllString(hypervisors, "$1$2")
@@ -106,13 +107,14 @@ func TestSamples_TheProviderInTheCommentAcceptsTheProxy(t *testing.T) {
 	if err := plan(t, gcpSample, "providers: [{name: cloud, type: gcp, gcp: {project: crawlers-123456}}]"); err != nil {
 		t.Error(err)
 	}
-	// A kvm plan gets as far as the SSH key, which only a Secret provides.
+	// Planning a kvm proxy fails only when it needs the SSH key, which only a Secret provides.
 	if err := plan(t, kvmSample, commentedProviders(kvmSample)); !errors.Is(err, provider.ErrDenied) || !strings.Contains(err.Error(), "/etc/kvm-ssh/key") {
 		t.Errorf("got %v, want an error about the key", err)
 	}
 }
 
-// plan plans the sample's Proxy with the shipped cloud-init template, and checks that the operator can read its credentials.
+// plan plans the sample's Proxy with the shipped cloud-init template, and checks that the operator
+// can read its credentials.
 func plan(t *testing.T, sample, providers string) error {
 	t.Helper()
 	var proxy v1alpha1.Proxy
@@ -126,13 +128,16 @@ func plan(t *testing.T, sample, providers string) error {
 			t.Fatal(err)
 		}
 	}
+
 	if auth.Name != proxy.Spec.Auth.SecretRef.Name || auth.Type != corev1.SecretTypeBasicAuth || auth.Labels[v1alpha1.LabelProxyAuth] != "true" {
 		t.Errorf("the operator cannot read the credentials in %+v", auth.ObjectMeta)
 	}
+
 	r, err := registryOf(t, providers)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const uid = "00000000-0000-4000-8000-000000000001"
 	at := proxy.Spec.Placement
 	_, err = r.All()[0].Provider.Plan(t.Context(), provider.CreateRequest{

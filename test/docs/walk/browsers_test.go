@@ -23,18 +23,21 @@ import (
 
 const browserGuide = "docs/guides/browsers.md"
 
-// localChromium starts the real browser, and lets it resolve no name. It must find the proxy in its flags. Its sandbox does not start as root.
+// localChromium is a script that starts the real browser, and lets it resolve no name. It unsets
+// the proxy variables, so that the browser must get its proxy from its flags. It turns the sandbox
+// off for root, as whom the sandbox does not start.
 const localChromium = `#!/bin/sh
 unset HTTPS_PROXY https_proxy HTTP_PROXY http_proxy ALL_PROXY all_proxy
 [ "$(id -u)" != 0 ] || set -- --no-sandbox "$@"
 exec '%s' --disable-gpu --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' "$@"
 `
 
-// onlyLocalSites keeps whatever else Chromium asks for from leaving this machine.
+// onlyLocalSites makes the gateway refuse all other hosts, so that Chromium's own requests do not
+// leave this machine.
 const onlyLocalSites = `{ echo ---; epx create site others --host '*' --refuse all --dry-run; } >>chromium.yaml &&
   until epx run -- curl -si --noproxy '' "$ORIGIN" | grep refused_by_site_rule; do :; done`
 
-// browserWalk is one shell with the guide's demo.
+// browserWalk is one shell in which the guide's demo runs.
 type browserWalk struct {
 	sh       *shell
 	sections map[string][]step
@@ -48,7 +51,8 @@ func (w browserWalk) run(t *testing.T, steps ...step) {
 	}
 }
 
-// take returns the steps of a section of the guide, and notes that they are accounted for.
+// take returns the steps of a section of the guide, and removes the section from those that have
+// not been run.
 func (w browserWalk) take(t *testing.T, heading string) []step {
 	t.Helper()
 	steps := w.sections[heading]
@@ -59,29 +63,35 @@ func (w browserWalk) take(t *testing.T, heading string) []step {
 	return steps
 }
 
-// TestBrowserGuide follows the guide, and runs its examples against a site that bans addresses and tells contexts apart.
+// TestBrowserGuide follows the guide, and runs its examples against a site that bans addresses and
+// tells contexts apart.
 func TestBrowserGuide(t *testing.T) {
-	root, env := reader(t)
+	root, env := readerEnvironment(t)
 	require(t, "chromium", "chromedriver", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/selenium/__init__.py")
+
 	clients := installClients(t)
 	chromium, _ := exec.LookPath("chromium")
 	if err := os.WriteFile(filepath.Join(clients.dir, "chromium"), fmt.Appendf(nil, localChromium, chromium), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
+
 	w := browserWalk{newShell(t, root, env), sectionsOf(t, filepath.Join(root, browserGuide))}
 	w.run(t, step{command: clients.use})
 	w.run(t, demoSteps(t, root, "Start the demo")...)
+
 	w.run(t, w.take(t, "Prepare the examples")...)
 	w.run(t, step{command: onlyLocalSites})
 	w.run(t, w.take(t, "A session for each context")...)
+
 	for _, heading := range []string{"Playwright", "Puppeteer", "Selenium", "Crawlee"} {
 		steps := w.take(t, heading)
 		w.run(t, steps[0]) // This saves the script, which later tests need too.
 		t.Run(heading, func(t *testing.T) {
 			w.run(t, steps[1:]...)
 			job := asJob(t, steps)
-			job.command = strings.Replace(job.command, "/shop/{1..64}", "/about", 1) // The shop has banned those exits.
+			// The shop has banned those exits.
+			job.command = strings.Replace(job.command, "/shop/{1..64}", "/about", 1)
 			w.run(t, job)
 		})
 	}
@@ -94,7 +104,8 @@ func TestBrowserGuide(t *testing.T) {
 
 	site, vendor := w.meteredSite(t)
 	t.Run("ABanReplacesAContextWithTheGatewayOfTheRun", func(t *testing.T) {
-		// A new context gets one of the three capped proxies only if the session of the old context has ended.
+		// A new context gets one of the three capped proxies only if the session of the old context
+		// has ended.
 		const own = `--proxies "$ORIGIN/vendor.txt" --max-concurrent-leases 1 --probe-url "$ORIGIN/" --allow-destinations 127.0.0.0/8 ` +
 			`--site-ca-file "$SITE_CA" -f chromium.yaml -f site.yaml`
 		w.crawl(t, own, "puppeteer")
@@ -129,13 +140,15 @@ func TestBrowserGuide(t *testing.T) {
 		w.run(t, step{command: `epx create site demo --host "$HTTPS_ORIGIN" --passthrough --dry-run >site.yaml`}, step{command: untilPassedThrough},
 			step{command: "! " + onePage, want: []string{"…", "…net::ERR_CERT_AUTHORITY_INVALID…", "…"}})
 	})
+
 	w.run(t, demoSteps(t, root, "Clean up")...)
 	if len(w.sections) > 0 {
 		t.Errorf("these sections of %s were not run: %q", browserGuide, slices.Sorted(maps.Keys(w.sections)))
 	}
 }
 
-// abandonSession uses a session, and ends with the given statement. epx forward shares the pipe, so cat ends only after it has ended.
+// abandonSession is a command that uses a session, and then ends its script with the given
+// statement. epx forward shares the pipe, so cat ends only after epx forward has ended.
 const abandonSession = `! epx run --forward --mirror -- node --input-type=module -e '
   import { execSync } from "node:child_process";
   import { openSession } from "./session.mjs";
@@ -152,25 +165,29 @@ const onePage = `epx run --forward --mirror -- node with-playwright.mjs "$HTTPS_
 const (
 	// pagesBeforeBan is lower than at the demo, to keep the test short.
 	pagesBeforeBan = 5
-	// crawledPages is more than two exits can get. The demo's third exit gets the rest.
+	// crawledPages is more than two exits can fetch before their bans. The demo's third exit
+	// fetches the rest.
 	crawledPages = 2*pagesBeforeBan + 2
 )
 
-// crawl runs the example of a library with further flags for epx run, and checks that it gets every page without a warning.
+// crawl runs the example of a library with further flags for epx run, and checks that it gets every
+// page without a warning.
 func (w browserWalk) crawl(t *testing.T, flags, library string) {
 	t.Helper()
 	command := fmt.Sprintf(`CRAWLEE_LOG_LEVEL=ERROR epx run --forward --mirror %s -- node with-%s.mjs "$HTTPS_ORIGIN"/shop/{1..%d} 2>&1 | cat`,
 		flags, library, crawledPages)
-	lines, err := w.sh.runFor(t.Context(), command, patience)
+	lines, err := w.sh.runFor(t.Context(), command, commandTimeout)
 	out := strings.Join(lines, "\n")
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", command, err, out)
 	}
+
 	for n := 1; n <= crawledPages; n++ {
 		if !strings.Contains(out, fmt.Sprintf("/shop/%d A product", n)) {
 			t.Errorf("page %d is missing:\n%s", n, out)
 		}
 	}
+
 	if !strings.Contains(out, "moved: rejected") {
 		t.Errorf("the script has seen no move:\n%s", out)
 	}
@@ -179,12 +196,14 @@ func (w browserWalk) crawl(t *testing.T, flags, library string) {
 	}
 }
 
-// checkContexts checks that a crawl has begun with two exits, has replaced each context that moved, and has used the cache.
+// checkContexts checks that a crawl has begun with two exits, has replaced each context that moved,
+// and has used the cache.
 func checkContexts(t *testing.T, seen []*browserContext) {
 	t.Helper()
 	if len(seen) < 3 {
 		t.Fatalf("the site has seen %d contexts, want two and a replacement: %+v", len(seen), seen)
 	}
+
 	if seen[0].exit == seen[1].exit {
 		t.Errorf("the first two contexts share the exit %s", seen[0].exit)
 	}
@@ -201,13 +220,15 @@ func checkContexts(t *testing.T, seen []*browserContext) {
 	}
 }
 
-// These commands end when the gateway has a changed Site. curl exits with 60 if it does not trust a certificate.
+// These commands wait until the gateway has loaded a changed Site. curl exits with 60 if it does
+// not trust a certificate.
 const (
 	untilRefused       = `until epx run --inspect --attr source=metered -- curl -si --noproxy '' "$HTTPS_ORIGIN/photo.png" | grep -a refused_by_site_rule; do :; done`
 	untilPassedThrough = `until epx run --inspect --attr source=metered -- curl -s --noproxy '' "$HTTPS_ORIGIN/shop/0"; [ $? = 60 ]; do :; done`
 )
 
-// meteredSite makes a site with shared files the shell's HTTPS_ORIGIN, and adds a vendor that counts bytes as source=metered.
+// meteredSite starts a site with shared files, and makes it the shell's HTTPS_ORIGIN. It also adds
+// a vendor that counts bytes, which has the attribute source=metered.
 func (w browserWalk) meteredSite(t *testing.T) (*sharingSite, *demovendor.Vendor) {
 	t.Helper()
 	site := &sharingSite{}
@@ -217,15 +238,18 @@ func (w browserWalk) meteredSite(t *testing.T) (*sharingSite, *demovendor.Vendor
 		t.Fatal(err)
 	}
 	t.Cleanup(server.Close)
+
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(ca, server.Certificate, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	vendor, err := demovendor.Start(t.Context(), demovendor.Options{Listen: "127.0.81.111:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(vendor.Close)
+
 	w.run(t,
 		step{command: fmt.Sprintf("export HTTPS_ORIGIN=%s SITE_CA='%s'", server.URL, ca)},
 		step{command: `epx create site demo --host "$HTTPS_ORIGIN" --banned-text 'is banned' --dry-run >site.yaml`},
@@ -261,7 +285,8 @@ const sharingPage = `<!doctype html><link rel="icon" href="data:,"><link rel="st
 
 // browserContext is what the site has seen with one cookie.
 type browserContext struct {
-	// exit has got the cookie, and pagesAfterMove are the paths that other exits have asked for with it.
+	// exit is the address that the cookie was given to. pagesAfterMove are the paths that other
+	// addresses have requested with that cookie.
 	exit           string
 	pagesAfterMove []string
 	files          map[string]int
@@ -269,13 +294,15 @@ type browserContext struct {
 
 func (c *browserContext) String() string { return fmt.Sprintf("%+v", *c) }
 
-// sharingSite serves pages with shared files. It bans an address after pagesBeforeBan pages, and ties a cookie to its first address.
+// sharingSite serves pages with shared files. It bans an address after pagesBeforeBan pages, and
+// ties a cookie to its first address.
 type sharingSite struct {
 	mu sync.Mutex
-	// pages is by address, and contexts is by cookie.
+	// pages counts the served pages by address. contexts has the contexts by cookie.
 	pages    map[string]int
 	contexts map[string]*browserContext
-	// browsers are the contexts that have fetched a file, in that order. The gateway's own requests fetch none.
+	// browsers are the contexts that have fetched a file, in that order. The gateway's own requests
+	// fetch none.
 	browsers []*browserContext
 }
 
@@ -292,11 +319,13 @@ func (s *sharingSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.servePage(w, r)
 		return
 	}
+
 	s.countFile(r, name)
 	var filling strings.Builder
 	for filling.Len() < file.size {
 		filling.WriteString(rand.Text())
 	}
+
 	w.Header().Set("Content-Type", file.contentType)
 	w.Header().Set("Cache-Control", "max-age=3600")
 	http.ServeContent(w, r, "", time.Unix(1, 0), strings.NewReader(file.start+filling.String()+file.end))
@@ -316,6 +345,7 @@ func (s *sharingSite) servePage(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "This address is banned.", http.StatusForbidden)
 		return
 	}
+
 	if r.URL.RawQuery == "" { // The gateway's control requests have a query, and their number varies.
 		s.pages[exit]++
 	}
@@ -324,6 +354,7 @@ func (s *sharingSite) servePage(w http.ResponseWriter, r *http.Request) {
 		s.contexts[id] = &browserContext{exit: exit, files: map[string]int{}}
 		http.SetCookie(w, &http.Cookie{Name: contextCookie, Value: id, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode})
 	}
+
 	w.Header().Set("Content-Type", "text/html")
 	fmt.Fprint(w, sharingPage)
 }

@@ -23,14 +23,15 @@ func demoSteps(t *testing.T, root, heading string) []step {
 	return steps
 }
 
-// withDemo adds the sections of the demo's page to the steps of a guide, each where the guide first links to it.
-// A guide that links to any of them ends with the clean-up.
+// withDemo adds the sections of the demo's page to the steps of a guide, each where the guide first
+// links to it. A guide that links to any of them ends with the clean-up.
 func withDemo(t *testing.T, root, guide string, steps []step) []step {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, guide))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var earlier []step
 	for _, heading := range []string{"Start the demo", "Add a vendor"} {
 		before, _, linked := strings.Cut(string(text), "demo.md#"+strings.ToLower(strings.ReplaceAll(heading, " ", "-")))
@@ -42,6 +43,7 @@ func withDemo(t *testing.T, root, guide string, steps []step) []step {
 		}
 		earlier = append(earlier, demoSteps(t, root, heading)...)
 	}
+
 	if len(earlier) == 0 && !strings.Contains(string(text), "demo.md#clean-up") {
 		return steps
 	}

@@ -19,6 +19,7 @@ type exits map[string]string
 func (e exits) match(want, got []string) error {
 	seen := exits{}
 	maps.Copy(seen, e)
+
 	got = slices.Clone(got)
 	for i := range min(len(want), len(got)) {
 		m := lettered.FindStringSubmatch(want[i])
@@ -32,6 +33,7 @@ func (e exits) match(want, got []string) error {
 			got[i] = name
 		}
 	}
+
 	if why := differs(want, got); why != "" {
 		return errors.New(why)
 	}

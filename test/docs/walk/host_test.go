@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestTheWayOnAHost follows install.md from `make build` to a request through a leased process that leaves by the address of the
-// default route. The node stands for the host, and the sample is probed through a website on it, as the page says for a host
-// without the internet.
+// TestTheWayOnAHost follows install.md from `make build` to a request through a leased proxy process,
+// which uses the address of the default route. The node acts as the host. The sample proxy is probed
+// through a website on the node, as the page describes for a host without internet access.
 func TestTheWayOnAHost(t *testing.T) {
 	root := onTheNode(t)
 	steps, err := stepsUnder(filepath.Join(root, "docs/getting-started/install.md"), "On a host")
@@ -25,7 +25,8 @@ func TestTheWayOnAHost(t *testing.T) {
 
 	site := newWebsite(t, os.Getenv("E2E_NODE_IP"))
 	dir := site.clone(t, root)
-	// Not into the repository's bin, whose programs other tests run meanwhile.
+	// The programs are not built into the repository's bin, because other tests run the programs
+	// there at the same time.
 	output(t, root, "go", "build", "-o", filepath.Join(dir, "bin")+"/", "./cmd/operator", "./cmd/egress-proxy")
 	sh := newShell(t, dir, append(installerEnvironment(t, root), "HOME="+t.TempDir()))
 	t.Cleanup(func() {
@@ -33,7 +34,8 @@ func TestTheWayOnAHost(t *testing.T) {
 			t.Logf("the operator's log:\n%s", log)
 		}
 	})
+
 	site.follow(t, sh, steps, site.ip)
-	typeIn(t, sh, "kubectl delete -k config/crd")
+	runInShell(t, sh, "kubectl delete -k config/crd")
 	fmt.Printf("proved: %d commands of docs/getting-started/install.md, on a host: the operator beside the cluster, a request through a leased process, removed\n", len(steps))
 }

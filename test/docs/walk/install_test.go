@@ -26,9 +26,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// TestTheWaysToInstall follows each way of docs/getting-started/install.md on a real node, from an empty cluster to
-// a request through a leased proxy and back. The cluster reaches neither registry nor internet, so the images are there beforehand under
-// the pages' names, and the sample is probed through a website on the node, which its entry allows.
+// TestTheWaysToInstall follows each method of docs/getting-started/install.md on a real node. It
+// starts with an empty cluster, sends a request through a leased proxy, and removes everything
+// again. The cluster reaches neither a registry nor the internet. The images are therefore loaded
+// in advance under the names that the page uses, and the sample proxy is probed through a website
+// on the node, which its provider allows.
 func TestTheWaysToInstall(t *testing.T) {
 	root := onTheNode(t)
 	for name, image := range map[string]string{
@@ -37,39 +39,46 @@ func TestTheWaysToInstall(t *testing.T) {
 	} {
 		output(t, root, "ctr", "--namespace", "k8s.io", "images", "tag", "--force", "docker.io/library/"+os.Getenv(image), name)
 	}
+
 	cfg, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	must(t, err)
 	c, err := client.New(cfg, client.Options{})
 	must(t, err)
 	defer controlplane.HurryDefinitions(t.Context(), c)()
+
 	site, env := newWebsite(t, os.Getenv("E2E_NODE_IP")), installerEnvironment(t, root)
 	const page = "docs/getting-started/install.md"
 	check, err := stepsUnder(filepath.Join(root, page), "Check the installation")
 	must(t, err)
+
 	for _, way := range []string{"With Helm", "With kustomize"} {
 		ok := t.Run(way, func(t *testing.T) {
 			steps, err := stepsUnder(filepath.Join(root, page), way)
 			must(t, err)
+
 			installed := slices.IndexFunc(steps, func(st step) bool { return strings.HasPrefix(st.command, "kubectl wait ") })
 			if installed < 0 {
 				t.Fatal("the page does not wait for the sample proxy")
 			}
 			steps = slices.Insert(steps, installed+1, check...)
+
 			sh := newShell(t, site.clone(t, root), env)
 			site.follow(t, sh, steps, "")
-			left := typeIn(t, sh, "kubectl get namespaces,crds,clusterroles,clusterrolebindings,secrets,networkpolicies -A -o name")
+
+			left := runInShell(t, sh, "kubectl get namespaces,crds,clusterroles,clusterrolebindings,secrets,networkpolicies -A -o name")
 			if ours := regexp.MustCompile(`(?m)^\S+/\S*(egress-proxies|sample|crawl\.example\.com)\S*$`).FindAllString(left, -1); ours != nil {
 				t.Fatalf("left behind: %q", ours)
 			}
 			fmt.Printf("proved: %d commands of %s, %q, on this cluster: installed, a request through a leased Pod, removed\n", len(steps), page, way)
 		})
 		if !ok {
-			return // the cluster is not empty
+			return // The next method needs an empty cluster.
 		}
 	}
 }
 
-// onTheNode skips a test that does not run in a cluster made for it, and returns the repository's root.
+// onTheNode skips the test unless it runs in the temporary cluster of hack/cluster. It returns the
+// repository's root.
 func onTheNode(t *testing.T) string {
 	t.Helper()
 	if os.Getenv("E2E_CLUSTER_CONTROL") == "" {
@@ -80,12 +89,13 @@ func onTheNode(t *testing.T) string {
 	return root
 }
 
-// stepsUnder reads all blocks of language console in the part of a page that has this heading of the second level.
+// stepsUnder returns the steps of all console blocks below a second-level heading of a page.
 func stepsUnder(path, heading string) ([]step, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
+
 	lines, within := strings.Split(string(data), "\n"), false
 	for i, l := range lines {
 		if strings.HasPrefix(l, "## ") {
@@ -100,7 +110,8 @@ func stepsUnder(path, heading string) ([]step, error) {
 	return parse(lines)
 }
 
-// installerEnvironment is that of a reader with kubectl, Helm and the cluster.
+// installerEnvironment returns the environment of a reader who has kubectl, Helm and access to the
+// cluster.
 func installerEnvironment(t *testing.T, root string) []string {
 	t.Helper()
 	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
@@ -111,7 +122,7 @@ func installerEnvironment(t *testing.T, root string) []string {
 		"HELM_CACHE_HOME="+helm, "HELM_CONFIG_HOME="+helm, "HELM_DATA_HOME="+helm)
 }
 
-// website stands for the internet. It answers with the address of whoever asks.
+// website stands in for the internet. It responds with the client's address.
 type website struct{ ip, url string }
 
 func newWebsite(t *testing.T, ip string) website {
@@ -121,12 +132,13 @@ func newWebsite(t *testing.T, ip string) website {
 	})}
 }
 
-// allowedIn lets the entries in text get to the website.
+// allowedIn returns text with the website added to the allowed destinations of its providers.
 func (w website) allowedIn(text string) string {
 	return regexp.MustCompile(`(?m)^( +)(machineTypes|pool):$`).ReplaceAllString(text, "${1}allowDestinations: ["+w.ip+"/32]\n$0")
 }
 
-// clone returns a copy of what the page needs of the repository, with samples that use the website.
+// clone copies the parts of the repository that the page needs, and returns their directory. The
+// copied samples use the website.
 func (w website) clone(t *testing.T, root string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -137,6 +149,7 @@ func (w website) clone(t *testing.T, root string) string {
 		path := filepath.Join(dir, "config", "samples", sample)
 		data, err := os.ReadFile(path)
 		must(t, err)
+
 		text := strings.NewReplacer(
 			"\n  provider: pods\n", "\n  provider: pods\n  healthCheck: {url: '"+w.url+"'}\n",
 			"\n  healthCheck:\n", "\n  healthCheck:\n    url: '"+w.url+"'\n",
@@ -146,24 +159,27 @@ func (w website) clone(t *testing.T, root string) string {
 	return dir
 }
 
-// follow types the steps, and visits the website through each lease that one of them prints. There has to be one.
+// follow runs the steps, and visits the website through each lease that one of them prints. It
+// fails the test unless there is at least one lease.
 func (w website) follow(t *testing.T, sh *shell, steps []step, exit string) {
 	t.Helper()
 	leased := false
 	for _, st := range steps {
-		got := typeIn(t, sh, w.allowedIn(st.command))
+		got := runInShell(t, sh, w.allowedIn(st.command))
 		if strings.HasSuffix(st.command, "/v1/leases") {
 			w.visit(t, sh, got, exit)
 			leased = true
 		}
 	}
+
 	if !leased {
 		t.Fatalf("none of %d commands leases a proxy", len(steps))
 	}
 }
 
-// visit goes to the website through the lease that curl has printed, and releases it so that the Proxy need not drain.
-// The request has to come from exit, or where that is "" from the address that the proxy listens on.
+// visit requests the website through the lease that curl has printed. It then releases the lease,
+// so that the Proxy need not drain. The request must come from the address exit or, if that is
+// empty, from the address that the proxy listens on.
 func (w website) visit(t *testing.T, sh *shell, printed, exit string) {
 	t.Helper()
 	var lease struct {
@@ -173,26 +189,31 @@ func (w website) visit(t *testing.T, sh *shell, printed, exit string) {
 			Auth *struct{ Username, Password string }
 		}
 	}
-	// Around it are curl's progress and what port-forward says. A refusal that was tried again is JSON, too.
+	// The output also has curl's progress and the messages of port-forward. A rejected request that
+	// curl has retried prints JSON too.
 	if err := json.Unmarshal([]byte(regexp.MustCompile(`\{"leaseID".*\}`).FindString(printed)), &lease); err != nil {
 		t.Fatalf("no lease: %v\n%s", err, printed)
 	}
+
 	proxy, err := url.Parse(lease.Proxy.URL)
 	must(t, err)
 	command := fmt.Sprintf("curl -fsS -x %s %s", proxy, w.url)
 	if auth := lease.Proxy.Auth; auth != nil {
 		command += fmt.Sprintf(" -U %s:%s", auth.Username, auth.Password)
 	}
-	if got := typeIn(t, sh, command); !strings.Contains(got, "asked by "+cmp.Or(exit, proxy.Hostname())+":") {
+
+	if got := runInShell(t, sh, command); !strings.Contains(got, "asked by "+cmp.Or(exit, proxy.Hostname())+":") {
 		t.Fatalf("through %s the website says %q", proxy, got)
 	}
-	typeIn(t, sh, `curl -fsS -X DELETE -H "Authorization: Bearer ${TOKEN:-$DISCOVERY_TOKEN}" http://127.0.0.1:8090/v1/leases/`+lease.LeaseID)
+
+	runInShell(t, sh, `curl -fsS -X DELETE -H "Authorization: Bearer ${TOKEN:-$DISCOVERY_TOKEN}" http://127.0.0.1:8090/v1/leases/`+lease.LeaseID)
 }
 
-// typeIn returns what a command prints in the shell; it has to succeed.
-func typeIn(t *testing.T, sh *shell, command string) string {
+// runInShell runs a command in the shell and returns its output. It fails the test if the command
+// fails.
+func runInShell(t *testing.T, sh *shell, command string) string {
 	t.Helper()
-	lines, err := sh.runFor(t.Context(), command, patience)
+	lines, err := sh.runFor(t.Context(), command, commandTimeout)
 	got := strings.Join(lines, "\n")
 	if err != nil {
 		t.Fatalf("$ %s\n%s\n%v", command, got, err)
@@ -200,7 +221,7 @@ func typeIn(t *testing.T, sh *shell, command string) string {
 	return got
 }
 
-// output returns what a program prints in dir; it has to succeed.
+// output runs a program in dir and returns its output. It fails the test if the program fails.
 func output(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program, args...)

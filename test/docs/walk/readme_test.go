@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// hostBehindNAT creates the namespace of a host with one private address. The test's own namespace is that host's internet.
+// hostBehindNAT is a command that creates the network namespace of a host with one private address.
+// The test's own namespace acts as that host's internet.
 const hostBehindNAT = `mount -t tmpfs none /run && ip netns add host &&
   ip link add wan type veth peer name eth0 netns host &&
   ip address add 192.168.1.1/24 dev wan && ip address add 11.9.0.1/32 dev lo && ip link set wan up &&
@@ -26,8 +27,9 @@ const hostBehindNAT = `mount -t tmpfs none /run && ip netns add host &&
   printf '127.0.0.1 localhost\n11.9.0.1 www.gstatic.com\n' >hosts && mount --bind hosts /etc/hosts`
 
 func TestReadme_LeasesAProxyOnAHostWithOneAddress(t *testing.T) {
-	root, env := reader(t)
+	root, env := readerEnvironment(t)
 	require(t, "curl")
+
 	controlPlane, err := assets.Ensure(t.Context(), os.Stderr)
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +38,7 @@ func TestReadme_LeasesAProxyOnAHostWithOneAddress(t *testing.T) {
 		isolated.Rerun(t)
 		return
 	}
+
 	const page = "README.md"
 	steps, err := stepsOf(filepath.Join(root, page))
 	if err != nil || len(steps) == 0 {
@@ -48,6 +51,7 @@ func TestReadme_LeasesAProxyOnAHostWithOneAddress(t *testing.T) {
 	sh := newShell(t, dir, slices.Concat(env, []string{"XDG_DATA_HOME=" + dir, "KUBEBUILDER_ASSETS=" + controlPlane, "SSL_CERT_FILE=" + serveProbePage(t)}))
 	step{command: fmt.Sprintf("ln -s '%s/bin' bin && %s", root, hostBehindNAT)}.check(t, sh, page)
 	fmt.Fprintln(sh.in, "exec ip netns exec host bash -o pipefail")
+
 	for _, st := range append(steps, step{command: "bin/epx down --destroy"}) {
 		st.check(t, sh, page)
 	}
@@ -71,10 +75,12 @@ func startTLS(t *testing.T, site *httptest.Server, host string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(ca, chain, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	site.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	site.StartTLS()
 	return ca

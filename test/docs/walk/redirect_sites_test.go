@@ -22,7 +22,7 @@ import (
 )
 
 // behindTenExits serves site over HTTPS under every name below shop.test, behind ten proxies with
-// the addresses 127.0.82.1 to 127.0.82.10. The proxies reach nothing else but their probe URL. It
+// the addresses 127.0.82.1 to 127.0.82.10. The proxies reach only that site and their probe URL. It
 // returns the flags that give a gateway those proxies.
 func behindTenExits(t *testing.T, site http.HandlerFunc) (flags string) {
 	t.Helper()
@@ -85,7 +85,8 @@ func tyingCookies(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// loopingExits redirects the requests for items through the first exits to themselves.
+// loopingExits makes a redirect loop for the given number of exits, beginning with the first. It
+// redirects each of their requests for an item to its own URL.
 func loopingExits(exits byte, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/" && net.ParseIP(servers.ExitOf(r)).To4()[3] <= exits {

@@ -94,7 +94,7 @@ func (j scrapyJob) wantSuccess(t *testing.T, items int) {
 
 func TestRedirects_AJobOfScrapyGetsItsPagesOrFails(t *testing.T) {
 	t.Parallel()
-	_, env := reader(t)
+	_, env := readerEnvironment(t)
 	require(t, "scrapy")
 	const all = "--min-pages 60"
 	shop := catalogue(59)
@@ -120,7 +120,8 @@ func TestRedirects_AJobOfScrapyGetsItsPagesOrFails(t *testing.T) {
 			}
 		},
 		"a slash that is added": func(t *testing.T) {
-			// The requests that are under way still end, so one at a time keeps the crawl near 30 items.
+			// Scrapy finishes the requests that are in flight, so one request at a time keeps the
+			// crawl near 30 items.
 			const half = "-s CLOSESPIDER_ITEMCOUNT=30 -s CONCURRENT_REQUESTS=1"
 			j := crawlWithScrapy(t, env, addingSlashes(shop), all, half)
 			if j.Outcome != summary.TooFewPages {
@@ -154,21 +155,23 @@ var followingRedirects = strings.NewReplacer(
 	"HttpClient.newHttpClient()", "HttpClient.newBuilder().followRedirects(HttpClient.Redirect.NORMAL).build()",
 )
 
-// onlyTheShop refuses what a browser asks of other hosts.
+// onlyTheShop is a command that writes Sites which refuse a browser's requests for other hosts.
 const onlyTheShop = `{ epx create site others --host '*' --refuse all --dry-run; echo ---
   epx create site shop --host shop.test --dry-run; } > sites.yaml`
 
 // TestRedirects_AHealthyJobOfEveryClientLosesNothing runs the guides' examples with epx serve. Their
 // first URL is redirected to itself, and each URL without a slash at its end to one with a slash.
 func TestRedirects_AHealthyJobOfEveryClientLosesNothing(t *testing.T) {
-	root, env := reader(t)
+	root, env := readerEnvironment(t)
 	require(t, "curl", "scrapy", "node", "npm", "ps", "java", "chromium", "chromedriver", "aria2c", "yt-dlp", "php", python)
+
 	clients := installClients(t)
 	chromium, _ := exec.LookPath("chromium")
 	wrapper := filepath.Join(clients.dir, "chromium")
 	if err := os.WriteFile(wrapper, fmt.Appendf(nil, localChromium, chromium), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
 
 	sh := newShell(t, clients.dir, env)
@@ -178,12 +181,14 @@ func TestRedirects_AHealthyJobOfEveryClientLosesNothing(t *testing.T) {
 			step{command: command, limit: 5 * time.Minute}.check(t, sh, t.Name())
 		}
 	}
+
 	site := greetingOnce(addingSlashes(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/video/" {
 			w.Header().Set("Content-Type", "video/mp4")
 		}
 		fmt.Fprintln(w, "<html><body>This is", r.URL.Path)
 	}))
+
 	run(t, clients.use, "export CHROMIUM='"+wrapper+"' EPX_DATA_DIR=$(mktemp -d)", onlyTheShop,
 		"epx serve --detach -f sites.yaml --listen 127.0.0.1:0 --api-listen 127.0.0.1:0 --console-listen 127.0.0.1:0 "+
 			behindTenExits(t, site))
@@ -203,6 +208,7 @@ func TestRedirects_AHealthyJobOfEveryClientLosesNothing(t *testing.T) {
 			for _, st := range example.steps {
 				run(t, strings.Replace(followingRedirects.Replace(st.command), "epx run ", job, 1))
 			}
+
 			if d := readSummary(t, dir); d.Outcome != summary.Succeeded || d.Counts.Redirects < example.pages {
 				t.Errorf("the outcome is %s, and the counts are %+v", d.Outcome, d.Counts)
 			}

@@ -19,10 +19,11 @@ const sessionGuide = "docs/guides/sessions.md"
 // sessionExamples are the sections of clientGuide that choose sessions in code.
 var sessionExamples = []string{"Sessions in requests", "Sessions in Scrapy", "Sessions in Crawlee"}
 
-// TestSessionGuide_RealClients follows the guide and sessionExamples with a fresh demo for each kind of site. The demo's own site speaks plain
-// HTTP, so only the second one makes the clients open tunnels and keep them alive.
+// TestSessionGuide_RealClients follows the guide and sessionExamples with a fresh demo for each
+// kind of site. The demo's own site speaks plain HTTP, so only the second one makes the clients
+// open tunnels and keep them alive.
 func TestSessionGuide_RealClients(t *testing.T) {
-	root, env := reader(t)
+	root, env := readerEnvironment(t)
 	require(t, "curl", "jq", "scrapy", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/requests/__init__.py")
 	clients := installClients(t)
 	for _, site := range []struct{ name, setUp string }{{"http", ":"}, {"https", httpsSite(t)}} {
@@ -31,6 +32,7 @@ func TestSessionGuide_RealClients(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			steps = withDemo(t, root, sessionGuide, append(steps, sessionExampleSteps(t, root)...))
 			commands := len(steps)
 			at := slices.IndexFunc(steps, func(st step) bool { return st.command == `eval "$(epx env)"` })
@@ -39,11 +41,13 @@ func TestSessionGuide_RealClients(t *testing.T) {
 			}
 			steps = slices.Insert(steps, at+1, step{command: site.setUp})
 			steps = slices.Insert(steps, 0, step{command: clients.use})
+
 			t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
 			// No client has asked the gateway for anything but the sites.
 			const targets = `api "$EGRESS_API/v1/usage?by=target" | jq -c '[.usage[].key | sub("^localhost$"; "127.0.0.1")] | unique'`
 			cleanUp := len(steps) - 1
 			steps = slices.Insert(steps, cleanUp, step{command: targets, want: []string{`["127.0.0.1"]`}})
+
 			follow(t, root, env, sessionGuide, steps)
 			fmt.Printf("proved: %d commands of %s, followed word for word with an %s site\n", commands, sessionGuide, site.name)
 		})
@@ -65,10 +69,11 @@ func sessionExampleSteps(t *testing.T, root string) (steps []step) {
 	return steps
 }
 
-// installed is a directory with clients, and the command that makes a shell use them.
+// installed is a directory with the installed clients, and the command that makes a shell use them.
 type installed struct{ dir, use string }
 
-// installClients installs the pinned npm packages. Node.js looks for packages in the parents of the guide's temporary directory.
+// installClients installs the pinned npm packages. Node.js looks for packages in the parents of the
+// guide's temporary directory.
 func installClients(t *testing.T) installed {
 	t.Helper()
 	// t.TempDir is too long a name for the socket that Chromium creates below it.
@@ -77,22 +82,25 @@ func installClients(t *testing.T) installed {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	if err := os.CopyFS(dir, os.DirFS("testdata")); err != nil {
 		t.Fatal(err)
 	}
+
 	npm := exec.CommandContext(t.Context(), "npm", "ci", "--engine-strict", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier")
 	npm.Dir = dir
 	if out, err := npm.CombinedOutput(); err != nil {
 		t.Fatalf("npm ci, which needs Node.js 20 or newer: %v\n%s", err, out)
 	}
+
 	if err := os.WriteFile(filepath.Join(dir, "python3"), []byte("#!/bin/sh\nexec "+python+` "$@"`+"\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	return installed{dir, fmt.Sprintf(`export TMPDIR='%[1]s' XDG_CONFIG_HOME='%[1]s' PATH='%[1]s':$PATH`, dir)}
 }
 
-// httpsSite starts a site that offers HTTP/2 and responds like the demo's. It returns a command that makes it a shell's $ORIGIN.
-// The site has a name because Crawlee cannot use HTTP/2 with an address.
+// httpsSite starts a site that offers HTTP/2 and responds like the demo's. It returns a command that
+// makes it a shell's $ORIGIN. The site has a name because Crawlee cannot use HTTP/2 with an address.
 func httpsSite(t *testing.T) string {
 	t.Helper()
 	site := servers.Unstarted(t, servers.AnyPort, servers.EchoExit)

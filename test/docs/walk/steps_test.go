@@ -9,17 +9,18 @@ import (
 	"time"
 )
 
-// step is one thing that a page has its reader do.
+// step is one command that a page tells its reader to run.
 type step struct {
 	line    int
 	command string
-	// stays is what a command that does not end says when it is ready; "" for one that ends.
+	// stays is the text that a long-running command prints when it is ready. It is empty for a
+	// command that ends.
 	stays string
-	// want is what it prints, nil for whatever it may be.
+	// want is the expected output. If it is nil, any output is accepted.
 	want []string
 	// exits is shared by the steps of a block that names addresses by letters.
 	exits exits
-	// limit is how long the command may take, if that is not patience.
+	// limit is how long the command may take. 0 means commandTimeout.
 	limit time.Duration
 	// page is set if the step is not from the page that is being followed.
 	page string
@@ -51,6 +52,7 @@ func parse(lines []string) (steps []step, err error) {
 			}
 			continue
 		}
+
 		f := []string(nil)
 		if i+1 < len(lines) {
 			f = fence.FindStringSubmatch(lines[i+1])
@@ -58,6 +60,7 @@ func parse(lines []string) (steps []step, err error) {
 		if f == nil {
 			return nil, fmt.Errorf("line %d: no block follows the marker", i+1)
 		}
+
 		first := i + 2
 		end := first
 		for end < len(lines) && lines[end] != "```" {
@@ -66,6 +69,7 @@ func parse(lines []string) (steps []step, err error) {
 		if end == len(lines) {
 			return nil, fmt.Errorf("line %d: the block has no end", i+2)
 		}
+
 		if steps, err = add(steps, f[1], m[1], lines[first:end], first+1); err != nil {
 			return nil, err
 		}
@@ -74,11 +78,12 @@ func parse(lines []string) (steps []step, err error) {
 	return steps, nil
 }
 
-// add appends what one block says.
+// add appends the steps of one block. how is the text after "walk:" in its marker.
 func add(steps []step, language, how string, block []string, line int) ([]step, error) {
 	if m := file.FindStringSubmatch(how); m != nil {
 		return append(steps, step{line: line, command: "cat >" + m[1] + " <<'END_OF_FILE'\n" + strings.Join(block, "\n") + "\nEND_OF_FILE"}), nil
 	}
+
 	wait := ""
 	if how != "" {
 		m := stays.FindStringSubmatch(how)
@@ -87,18 +92,21 @@ func add(steps []step, language, how string, block []string, line int) ([]step, 
 		}
 		wait = m[1]
 	}
+
 	switch language {
 	case "console":
 		found, err := console(block, line)
 		if err != nil {
 			return nil, err
 		}
+
 		if wait != "" {
 			if len(found) != 1 {
 				return nil, fmt.Errorf("line %d: a terminal of its own takes one command, not %d", line, len(found))
 			}
 			found[0].stays = wait
 		}
+
 		seen := exits{}
 		for i := range found {
 			if slices.ContainsFunc(found[i].want, lettered.MatchString) {
@@ -118,14 +126,14 @@ func add(steps []step, language, how string, block []string, line int) ([]step, 
 	return nil, fmt.Errorf("line %d: a block of language %q cannot be followed: want console, sh or text", line, language)
 }
 
-// console splits commands from what they print. A command goes on while its lines end with a backslash, and to the end of its
-// here document.
+// console splits a console block into commands and their expected output. A command continues while
+// its lines end with a backslash, and until the end of its here document.
 func console(block []string, line int) ([]step, error) {
 	var out []step
-	goesOn, until := false, ""
+	continues, until := false, ""
 	for i, l := range block {
 		switch {
-		case goesOn:
+		case continues:
 			out[len(out)-1].command += "\n" + l
 		case strings.HasPrefix(l, "$ "):
 			out = append(out, step{line: line + i, command: strings.TrimPrefix(l, "$ ")})
@@ -135,19 +143,21 @@ func console(block []string, line int) ([]step, error) {
 			out[len(out)-1].want = append(out[len(out)-1].want, l)
 			continue
 		}
+
 		if m := here.FindStringSubmatch(l); m != nil && until == "" {
 			until = m[1]
 		} else if l == until {
 			until = ""
 		}
-		goesOn = until != "" || strings.HasSuffix(l, `\`)
+		continues = until != "" || strings.HasSuffix(l, `\`)
 	}
 	return out, nil
 }
 
 var blanks = regexp.MustCompile(`\s+`)
 
-// differs says how got is not what a page says, "" where it is.
+// differs describes how the output got differs from the output want on a page. It returns "" if
+// they match.
 func differs(want, got []string) string {
 	pattern := `\A`
 	for _, l := range want {
@@ -165,6 +175,7 @@ func differs(want, got []string) string {
 	for _, l := range got {
 		text += blanks.ReplaceAllString(strings.TrimSpace(l), " ") + "\n"
 	}
+
 	if regexp.MustCompile(pattern + `\z`).MatchString(text) {
 		return ""
 	}

@@ -13,11 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
-// python is Debian's, which is the one that Debian's packages are for.
+// python is Debian's interpreter, for which Debian's Python packages are installed.
 const python = "/usr/bin/python3"
 
-// pages are those that are followed, with the programs and files that it takes besides Go, make and git, and with what is run at
-// the end of the page while all is up: the examples of other pages.
+// pages are the pages that TestWalk follows. needs has the programs and files that a page requires
+// besides Go, make and git. also has commands that test the examples of other pages. They run at
+// the end of the page, while everything that it has started is still running.
 var pages = []struct {
 	path  string
 	needs []string
@@ -40,9 +41,10 @@ var pages = []struct {
 	{"docs/guides/scrapy.md", []string{"jq", "scrapy", python, "/usr/lib/python3/dist-packages/wheel/__init__.py"}, nil},
 }
 
-// TestWalk follows the pages, one after the other: each of them ends with what it has started.
+// TestWalk follows the pages one after the other. Whatever a page has started is stopped before the
+// next page begins.
 func TestWalk(t *testing.T) {
-	root, env := reader(t)
+	root, env := readerEnvironment(t)
 	env = withDebianPython(t, env)
 	for _, page := range pages {
 		t.Run(filepath.Base(page.path), func(t *testing.T) {
@@ -54,10 +56,12 @@ func TestWalk(t *testing.T) {
 			if len(steps) < 2 {
 				t.Fatalf("%s has only %d steps to follow", page.path, len(steps))
 			}
+
 			for _, command := range page.also {
 				steps = append(steps, step{command: command})
 			}
 			steps = withDemo(t, root, page.path, steps)
+
 			temporary := t.TempDir()
 			t.Cleanup(func() { destroyLeftovers(t, root, temporary) })
 			follow(t, root, append(slices.Clone(env), "TMPDIR="+temporary), page.path, steps)
@@ -66,24 +70,29 @@ func TestWalk(t *testing.T) {
 	}
 }
 
-// withDebianPython makes python3 the one that has Debian's Scrapy and build tools, and has pip use those instead of an index.
+// withDebianPython makes python3 the interpreter that has Debian's Scrapy and build tools, and has
+// pip use those instead of an index.
 func withDebianPython(t *testing.T, env []string) []string {
 	t.Helper()
 	dir := t.TempDir()
-	// With a link, the virtual environment that a guide leaves in dist would point into this directory, and fail the next run.
+	// This is a script and not a symbolic link. With a link, the virtual environment that a guide
+	// leaves in dist would point into this directory, and fail the next run.
 	script := "#!/bin/sh\nexec " + python + ` "$@"` + "\n"
 	if err := os.WriteFile(filepath.Join(dir, "python3"), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	for i, v := range env {
 		if path, ok := strings.CutPrefix(v, "PATH="); ok {
 			env[i] = "PATH=" + dir + string(os.PathListSeparator) + path
 		}
 	}
-	return append(env, "PIP_NO_INDEX=1", "PIP_NO_BUILD_ISOLATION=0") // pip inverts the second: 0 turns isolation off
+	// pip inverts the second variable, so 0 turns isolation off.
+	return append(env, "PIP_NO_INDEX=1", "PIP_NO_BUILD_ISOLATION=0")
 }
 
-// destroyLeftovers stops a detached epx that a page left in a temporary directory, because a step failed.
+// destroyLeftovers stops a detached epx that a page left in a temporary directory, because a step
+// failed.
 func destroyLeftovers(t *testing.T, root, temporary string) {
 	left, _ := filepath.Glob(filepath.Join(temporary, "*", "epx.json"))
 	for _, state := range left {
@@ -92,16 +101,19 @@ func destroyLeftovers(t *testing.T, root, temporary string) {
 	}
 }
 
-// reader skips the test outside make test-docs, and returns the repository's directory and a reader's environment.
-func reader(t *testing.T) (root string, env []string) {
+// readerEnvironment skips the test outside make test-docs. It returns the repository's directory,
+// and the environment in which a reader runs the commands.
+func readerEnvironment(t *testing.T) (root string, env []string) {
 	t.Helper()
 	if os.Getenv("WALK") != "1" {
 		t.Skip("WALK is not 1: make test-docs follows the pages")
 	}
+
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +125,7 @@ func reader(t *testing.T) (root string, env []string) {
 func require(t *testing.T, needs ...string) {
 	t.Helper()
 	for _, need := range needs {
-		if err := there(need); err != nil {
+		if err := checkInstalled(need); err != nil {
 			if os.Getenv("REQUIRE_WALK_PROGRAMS") == "1" {
 				t.Fatal("REQUIRE_WALK_PROGRAMS is 1, and something is missing: ", err)
 			}
@@ -132,6 +144,7 @@ func follow(t *testing.T, root string, env []string, page string, steps []step) 
 			}
 			continue
 		}
+
 		if sh == nil {
 			sh = newShell(t, root, env)
 		}
@@ -139,14 +152,16 @@ func follow(t *testing.T, root string, env []string, page string, steps []step) 
 	}
 }
 
-// check types the step's command, and compares what it prints with the page.
+// check runs the step's command, and compares its output with the page.
 func (st step) check(t *testing.T, sh *shell, page string) {
 	t.Helper()
 	page = cmp.Or(st.page, page)
-	got, err := sh.runFor(t.Context(), st.command, cmp.Or(st.limit, patience))
+
+	got, err := sh.runFor(t.Context(), st.command, cmp.Or(st.limit, commandTimeout))
 	if err != nil {
 		t.Fatalf("%s:%d: %s: %v\n%s", page, st.line, st.command, err, strings.Join(got, "\n"))
 	}
+
 	if st.want == nil {
 		return
 	}
@@ -155,7 +170,9 @@ func (st step) check(t *testing.T, sh *shell, page string) {
 	}
 }
 
-// environment is the reader's: the programs in the list of directories are found, and nothing leads to another cluster, or through a proxy to this machine.
+// environment returns a reader's environment. It puts the list of directories at the start of PATH.
+// It removes the variables that could lead to another cluster, or could send requests for this
+// machine through a proxy.
 func environment(t *testing.T, directories string) []string {
 	var env []string
 	for _, v := range os.Environ() {
@@ -166,12 +183,14 @@ func environment(t *testing.T, directories string) []string {
 			env = append(env, v)
 		}
 	}
+
 	env = append(env, "XDG_STATE_HOME="+t.TempDir()) // It has the records of epx run.
 	return append(env, "PATH="+directories+string(os.PathListSeparator)+os.Getenv("PATH"), "NO_PROXY=localhost,127.0.0.0/8", "no_proxy=localhost,127.0.0.1")
 }
 
-// there finds programs in the PATH, and files at their place.
-func there(need string) error {
+// checkInstalled returns an error if need is missing. It is the absolute path of a file, or the
+// name of a program in the PATH.
+func checkInstalled(need string) error {
 	if filepath.IsAbs(need) {
 		_, err := os.Stat(need)
 		return err
