@@ -14,17 +14,19 @@ import (
 )
 
 const (
-	// A user looks at the first screen of epx top so often, and once more after the crawl.
+	// The simulated user reads the first screenRows rows of epx top at every lookInterval, and once
+	// more after the crawl.
 	lookInterval, screenRows = 10 * time.Second, 20
-	// mostFalse is the goal for the share of the worlds in which any look shows a false statement without a hedge. The families with flaky
-	// exits, pools or personal requests have mostFalseElsewhere, because they have up to 3%.
+	// mostFalse is the goal for the share of the worlds in which the user ever reads a false
+	// statement without a hedge such as "probably". The families with flaky exits, pools or
+	// personal requests use mostFalseElsewhere, because their share is up to 3%.
 	mostFalse, mostFalseElsewhere = 0.02, 0.05
 )
 
 // statement is one clause about a host, as epx and the console show it.
 type statement struct{ host, text string }
 
-// look notes what the user is told now.
+// look records the statements that epx top would show now.
 func (w *world) look(ctx context.Context) {
 	activity, err := w.client.Activity(ctx, client.ActivityQuery{Limit: screenRows})
 	if err != nil {
@@ -33,6 +35,7 @@ func (w *world) look(ctx context.Context) {
 		}
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, row := range activity.Rows {
@@ -51,7 +54,8 @@ func (w *world) keepLooking(ctx context.Context) {
 	}
 }
 
-// claim is a kind of statement. isTrue gets the sign that the statement names, and is nil for a count of what has happened.
+// claim is a kind of statement. isTrue reports whether the statement is true of a host, and gets
+// the sign that the statement names. It is nil for a statement that only counts what has happened.
 type claim struct {
 	words  *regexp.Regexp
 	isTrue func(t truth, sign string) bool
@@ -63,7 +67,8 @@ func claimOf(words string, isTrue func(t truth, sign string) bool) claim {
 
 func never(truth, string) bool { return false }
 
-// claims are matched in this order. They know only the words that a user reads, and nothing of the rules that choose those words.
+// claims are matched in this order. They depend only on the words that a user reads, and not on the
+// rules that choose those words.
 var claims = []claim{
 	claimOf(`Shopify|may share one limit|challenges the crawler|speaks only|probably sends a block|likely cause`, never),
 	claimOf(`has refused several URLs`, func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.limit, t.ban, t.hopeless) }),
@@ -112,7 +117,8 @@ func (s statement) sign() string {
 // adviceVerdict says which kinds of statement the user of a world has read.
 type adviceVerdict struct{ FalseCertain, FalseHedged, TrueCertain bool }
 
-// judgeAdvice fails the test for a statement that no claim covers, so that new words cannot escape the check.
+// judgeAdvice compares what the user has read with what the sites really do. It fails the test for
+// a statement that no claim covers, so that new wording cannot escape the check.
 func (o *outcome) judgeAdvice(t *testing.T, seed int, r *result, known truths, about any) {
 	t.Helper()
 	var certain, hedged []string
@@ -131,6 +137,7 @@ func (o *outcome) judgeAdvice(t *testing.T, seed int, r *result, known truths, a
 			certain = append(certain, line)
 		}
 	}
+
 	o.Advice.FalseCertain = len(certain) > 0
 	o.Advice.FalseHedged = len(hedged) > 0
 	if o.Advice.FalseCertain {
@@ -142,8 +149,9 @@ func (o *outcome) judgeAdvice(t *testing.T, seed int, r *result, known truths, a
 	}
 }
 
-// checkAdvice also prints the share of the worlds with a true and certain statement, which hedging everything would bring to 0.
-// usual and goal are for the share with a false and certain one, as in sampled.
+// checkAdvice checks the share of the worlds with a false statement that was given as certain.
+// usual and goal apply to that share, as in sampled. It also prints the share with a true and
+// certain statement, which would fall to 0 if every statement had a hedge.
 func (all outcomes) checkAdvice(t *testing.T, family string, usual, goal float64) {
 	t.Helper()
 	all.shareAtMost(t, family+"_share_with_false_certain_finding", func(o outcome) bool { return o.Advice.FalseCertain }, usual, goal)

@@ -43,12 +43,13 @@ func (n *flakyNetwork) WantsAhead(to transport.Server, r *transport.Route) bool 
 	return !slices.ContainsFunc(n.idle[keyOf(to.ServerName, &transport.Attempt{Route: *r})], n.isOpen)
 }
 
-// OpenAhead implements transport.Opener. The site's model sees only requests, so its firewall meets the
-// first request on the connection, and not the handshake.
+// OpenAhead implements transport.Opener. The site's model sees only requests, so its firewall acts
+// on the first request of the connection, and not on the handshake.
 func (n *flakyNetwork) OpenAhead(ctx context.Context, to transport.Server, r *transport.Route) (transport.AheadConn, *transport.Fault) {
 	a := &transport.Attempt{Route: *r, ConnectTimeout: time.Minute}
 	c := &aheadConnection{connection: n.acquire(to.ServerName, a), n: n, use: &tunnelUse{isAhead: true}}
 	c.release = n.sites.log.OpensAhead(r.Owner.Principal, to.ServerName)
+
 	if fault := n.connect(ctx, c.connection, a, c.use); fault != nil {
 		c.release()
 		return nil, fault

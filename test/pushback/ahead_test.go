@@ -40,7 +40,8 @@ type tunnelCrawl struct {
 	tunnels []*tunnelUse
 }
 
-// crawlTunnels fails the test unless every page is delivered.
+// crawlTunnels runs a crawl and records its connections. It fails the test unless every page is
+// delivered.
 func crawlTunnels(t *testing.T, s *setup) (c tunnelCrawl) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -110,8 +111,9 @@ func TestAhead_FewPagesOfALongListWaitForATunnel(t *testing.T) {
 		{name: "1,000 proxies", entries: 1000, leastRate: 41, mostWaiting: 0.1},
 		{name: "10,000 proxies", entries: 10_000, leastRate: 41, mostWaiting: 0.1},
 		{name: "a fifth of 3,000 refuse", entries: 3000, fault: refusesTunnels, leastRate: 41, mostWaiting: 0.1},
-		// This crawl gets 12 pages a second if each page connects by itself, and so takes 50 seconds to
-		// earn its connections.
+		// This crawl gets 12 pages a second if each page opens its own connection. It therefore
+		// takes 50 seconds to send enough requests for the gateway to be allowed all its
+		// connections ahead.
 		{name: "a fifth of 3,000 hang", entries: 3000, fault: hangs, leastRate: 30, mostWaiting: 0.3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -231,7 +233,7 @@ func TestAhead_RequestsTakeTheOldestConnectionAndNeverWaitForOne(t *testing.T) {
 	if len(taken) == 0 || !slices.IsSortedFunc(taken, func(a, b *tunnelUse) int { return a.at.Compare(b.at) }) {
 		t.Errorf("the %d connections were not taken in their order", len(taken))
 	}
-	// That is a request's own handshakes, its round trip and the slowest page.
+	// The bound is the sum of a request's own handshakes, its round trip and the slowest page.
 	if longest := (375 + 150 + 240) * time.Millisecond; got.slowest > longest {
 		t.Errorf("a page has taken %v", got.slowest)
 	}

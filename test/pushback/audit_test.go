@@ -23,11 +23,13 @@ func auditedVisit(req *message.Request, a *transport.Attempt, sent time.Time) au
 	return audit.Visit{Message: auditedMessage(req), Exit: addressOf(a), Sent: sent}
 }
 
-// ask tells the auditor of a client's request. The function that it returns takes the response, or nil if there is none.
+// ask records a client's request for the auditor. The caller passes the response to the returned
+// function, or nil if there is none.
 func (w *world) ask(req *message.Request, principal, session string) (answer func(*message.Response)) {
 	if w.unaudited {
 		return func(*message.Response) {}
 	}
+
 	number := w.sites.log.Ask(audit.Request{Message: auditedMessage(req), Principal: principal, Session: session})
 	req.Fields = append(req.Fields, message.Field{Name: audit.RequestField, Value: number})
 	return func(resp *message.Response) {
@@ -51,11 +53,13 @@ func valueOf(resp *message.Response, name string) string {
 
 var crawlDelayLine = regexp.MustCompile(`Crawl-delay: (\d+)`)
 
-// audit fails the test if a promise was broken, whatever the other crawls of its case do. The gateways must have stopped.
+// audit fails the test if this crawl has broken a promise, whatever the other crawls of its case
+// do. The gateways must have stopped.
 func (w *world) audit() {
 	if w.unaudited {
 		return
 	}
+
 	terms := audit.Terms{Host: mainHost, Secrets: []string{apiKey}, FlawlessProxies: w.flaky == nil && !w.sites.turnedAway}
 	terms.Punishes = w.punishes
 	terms.StatesQuota = w.statesQuota
@@ -68,16 +72,20 @@ func (w *world) audit() {
 		terms.Total = w.site.RateLimit.Total.Interval()
 		terms.PerExit = w.site.RateLimit.PerExit.Interval()
 	}
-	if stated := crawlDelayLine.FindStringSubmatch(w.robots); stated != nil && w.robotsModel == nil { // otherwise the file may be unknown
+
+	// With a robotsModel, the gateway may never have read the file.
+	if stated := crawlDelayLine.FindStringSubmatch(w.robots); stated != nil && w.robotsModel == nil {
 		delay, _ := strconv.Atoi(stated[1])
 		terms.CrawlDelay = time.Duration(delay) * time.Second
 	}
+
 	counts := audit.Counts{}
 	for _, g := range w.replica {
 		for reason, n := range g.Stats().Sent {
 			counts[reason] += n
 		}
 	}
+
 	if err := w.sites.log.Check(terms, counts); err != nil {
 		w.Error(err)
 	}

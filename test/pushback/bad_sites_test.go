@@ -57,6 +57,7 @@ func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
 			model: always(refused), manyHosts: true, unaudited: true, clients: 500, members: 4, gateways: 1, roundTrip: 100 * time.Millisecond,
 		})
 		defer w.stop()
+
 		heapAfter := func(hosts int) uint64 {
 			w.pages = hosts
 			w.crawl()
@@ -66,7 +67,8 @@ func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
 			runtime.ReadMemStats(&stats)
 			return stats.HeapAlloc
 		}
-		// It takes that many hosts to fill the bounded tables of the usage.
+
+		// It takes this many hosts to fill the bounded tables of usage.
 		early, late := heapAfter(100_000), heapAfter(250_000)
 		t.Logf("%d kB after 100,000 hosts, and %d kB after 250,000", early/1000, late/1000)
 		if late > early+early/4 {
@@ -83,6 +85,7 @@ func TestASiteThatMisbehavesCostsBoundedTriesAndNoExit(t *testing.T) {
 			return bounds{lost: 100, rejected: 12 * s.pages}
 		}
 	}
+
 	cases{
 		"half of the responses fail":   with(func(s *setup) model { return byChance(s.random, 0.5, status(500)) }),
 		"a third of the requests drop": with(func(s *setup) model { return byChance(s.random, 0.3, closed) }),
@@ -93,7 +96,8 @@ func TestASiteThatMisbehavesCostsBoundedTriesAndNoExit(t *testing.T) {
 				began = cmp.Or(began, v.now)
 				return v.now.Sub(began)%(7*time.Second) > 2*time.Second
 			}, refused)
-			return bounds{lost: s.pages, rejected: 12 * s.pages, bought: 12} // one trial in ten minutes, which can happen to work
+			// The gateway runs one trial in ten minutes, and a trial can work by chance.
+			return bounds{lost: s.pages, rejected: 12 * s.pages, bought: 12}
 		},
 		"Retry-After is too short": func(s *setup) bounds {
 			b := with(func(*setup) model { return outage(time.Hour, status(429).with("Retry-After", "1")) })(s)

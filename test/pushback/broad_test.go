@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// broadCrawl takes three URLs from each host.
+// broadCrawl sets up a crawl that takes three URLs from each host.
 func broadCrawl(s *setup) {
 	s.pages = 600
 	s.clients = 32

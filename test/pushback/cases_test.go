@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// bounds are what a crawl must keep to. A zero time is not checked.
+// bounds are the limits that a crawl must stay within. A took of 0 is not checked.
 type bounds struct {
-	// lost counts the pages that cannot be had, or may be missed.
+	// lost counts the pages that cannot be fetched, or that the crawl may miss.
 	lost, rejected, bought int
 	took                   time.Duration
 }
@@ -30,7 +30,8 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 
 const unlimited = math.MaxFloat64
 
-// atRate allows three times as long as a site needs that serves so many pages a second, and half a minute to find that out.
+// atRate returns the time that a crawl may take at a site which serves rate pages a second. That is
+// three times the minimum, plus half a minute for the gateway to learn the rate.
 func (s *setup) atRate(rate float64) time.Duration {
 	rate = min(rate, 8/(s.roundTrip+s.pageTime).Seconds())
 	return seconds(3*float64(s.pages)/rate + 30)
@@ -136,7 +137,8 @@ var outages = cases{
 
 func TestAnOutageLosesNoPageAndTeachesNoRate(t *testing.T) { outages.run(t, unchanged) }
 
-// banWith expects one purchase for each exit that is used up.
+// banWith returns a case in which the site bans each exit with r after 30 to 50 pages. It allows
+// one purchase for each exit that is used up.
 func banWith(r *rejection, wrap func(model) model) func(*setup) bounds {
 	return func(s *setup) bounds {
 		n := s.between(30, 50)
@@ -162,7 +164,8 @@ func patient(s *setup) { s.parameters += ",wait=300" }
 
 func TestABanLosesNoPageAndBuysOnlyWhatIsUsedUp(t *testing.T) { bans.run(t, patient) }
 
-// The first requests are refused before there is enough evidence to tell a cache from a site that rejects the control's parameter.
+// The first requests are refused before there is enough evidence to tell a cache from a site that
+// rejects the control's parameter.
 func TestABanBehindACacheLosesNoPageOfASlowCrawl(t *testing.T) {
 	cases{"403": bans["403 behind a cache"]}.run(t, func(s *setup) {
 		patient(s)
@@ -178,7 +181,8 @@ func TestCookiesChangeNothingAboutABan(t *testing.T) {
 	})
 }
 
-// A request with a key gets no second try, so only the check of its silent exit finds the firewall before its client leaves.
+// A request with a key gets no second try. Only the check of its silent exit can therefore find the
+// firewall before the client leaves.
 func TestAFirewallThatDropsLosesNoPageOfACrawlWithAKey(t *testing.T) {
 	cases{"drops": bans["a firewall drops"]}.run(t, func(s *setup) {
 		patient(s)
@@ -219,7 +223,7 @@ func TestTwoGatewaysDoAsWell(t *testing.T) {
 		cases{name: func(s *setup) bounds {
 			b := someOfEach[name](s)
 			b.took += b.took / 2
-			b.rejected *= 2 // each finds out for itself what a status means
+			b.rejected *= 2 // Each gateway learns separately what a status means.
 			return b
 		}}.run(t, func(s *setup) {
 			patient(s)
@@ -252,7 +256,8 @@ func TestABriefBlockDoesNotReachThePaidTier(t *testing.T) {
 	}
 }
 
-// The refusals of a limit on connections arrive before the first page does, so that they look like a block of the whole pool.
+// The refusals of a limit on connections arrive before the first page does, so that they look like
+// a block of the whole pool.
 func TestALimitOnConnectionsDoesNotReachThePaidTier(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.vendor = true
@@ -317,18 +322,23 @@ func TestABlockOfEveryAddressBuysOneExitPerTrial(t *testing.T) {
 				s.pages = 400
 				s.pageTime = time.Second
 				s.gateways = c.gateways
-				if c.gateways > 1 { // Each simulated hour of six gateways takes seconds, and the other cases cover the later trials.
+				// Each simulated hour of six gateways takes seconds, and the other cases cover the
+				// later trials.
+				if c.gateways > 1 {
 					s.crawlTime = 15 * time.Minute
 				}
+
 				s.model = always(status(403))
 				if c.hasWorked {
 					s.model = outage(time.Hour, status(403))
 				}
+
 				return func(r *result) error {
 					trials := r.purchases
-					if c.hasWorked { // the exits that had worked
+					if c.hasWorked { // The first purchases replace the exits that had worked.
 						trials = trials[min(s.members, len(trials)):]
 					}
+
 					if len(trials) < 3 {
 						return fmt.Errorf("bought at %v, want three trials", r.purchases)
 					}
@@ -358,6 +368,7 @@ func TestAnOutageThatBeginsWithRefusedConnectionsPaysForNoPage(t *testing.T) {
 		s.vendor = true
 		s.clients = 1
 		s.pages = 20
+
 		var began time.Time
 		s.model = func(v *visit) *rejection {
 			isPaid := strings.HasPrefix(v.address, vendorName)
@@ -370,6 +381,7 @@ func TestAnOutageThatBeginsWithRefusedConnectionsPaysForNoPage(t *testing.T) {
 			}
 			return nil
 		}
+
 		return func(r *result) error {
 			if r.delivered < r.pages || r.vendorPages > 0 {
 				return errors.New("want every page, and none through the vendor")

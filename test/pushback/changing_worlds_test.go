@@ -14,7 +14,9 @@ import (
 
 const (
 	longestStory, mostRequests = 3 * time.Hour, 20_000
-	// healthyEnding is long enough for the auditor to judge it. A fast client has no requests left for that, so it rests for most of the time.
+	// healthyEnding is how long the healthy end of a story must be for the auditor to check the
+	// recovery. A fast client would exceed mostRequests in that time, so it sends nothing for most
+	// of it.
 	healthyEnding = 13 * time.Minute
 )
 
@@ -24,7 +26,8 @@ type episode struct {
 	lasts time.Duration
 	// model is nil if the site serves every request.
 	model model
-	// allowed is how many pages a second count as possible. It is 0 for an outage, and while the clients rest.
+	// allowed is how many pages a second the crawl could get. It is 0 during an outage, and while
+	// the clients send nothing.
 	allowed     float64
 	clientsRest bool
 }
@@ -42,6 +45,7 @@ func newChangingWorld(seed int, demand float64) *changingWorld {
 		seed: seed, random: rand.New(rand.NewPCG(uint64(seed), 10)), listed: true, members: 4, gateways: 1, pages: math.MaxInt,
 		pageTime: 200 * time.Millisecond, jitter: 0.2, roundTrip: 20 * time.Millisecond, clients: int(math.Ceil(demand / 2)),
 	}}
+
 	var began time.Time
 	c.model = func(v *visit) *rejection {
 		began = cmp.Or(began, v.now)
@@ -50,6 +54,7 @@ func newChangingWorld(seed int, demand float64) *changingWorld {
 		}
 		return nil
 	}
+
 	c.nextRequest = func(client int, last time.Duration) time.Duration {
 		interval := seconds(float64(c.clients) / c.demand)
 		next := last + interval
@@ -58,6 +63,7 @@ func newChangingWorld(seed int, demand float64) *changingWorld {
 		}
 		return next
 	}
+
 	return c
 }
 
@@ -96,14 +102,15 @@ func (c *changingWorld) overload(lasts time.Duration, share float64, code int) e
 	return e
 }
 
-// limited has l for each key, which is byAddress, byEverybody or byLogin.
+// limited returns an episode in which the site applies l for each key. key is byAddress,
+// byEverybody or byLogin.
 func (c *changingWorld) limited(lasts time.Duration, l limiter.Limiter, key string, code int, announces string) episode {
 	g := &traits{setup: c.setup, limiter: l, key: key, status: code, announces: announces}
 	name := fmt.Sprintf("%s for %s, with %d, announces %s", l.Name, key, code, announces)
 	return episode{name: name, lasts: lasts, allowed: min(c.demand, l.Rate*c.keys(key)), model: g.judge}
 }
 
-// keys returns how many of them a limit has that counts by key.
+// keys returns how many separate counters a limit has if it counts by key.
 func (s *setup) keys(key string) float64 {
 	if key == byAddress {
 		return float64(s.members)
@@ -117,28 +124,33 @@ func (e episode) beside(other episode) episode {
 	return e
 }
 
-// generateChanging draws a story of limits that come, move and go, of overloads, stray rejections and deploys.
+// generateChanging draws a sequence of episodes: limits that begin, change and end, overloads,
+// random rejections and deploys.
 func generateChanging(seed int) *changingWorld {
 	demands := []float64{1.0 / 60, 0.1, 0.5, 2, 5, 20, 50}
 	c := newChangingWorld(seed, pick(rand.New(rand.NewPCG(uint64(seed), 11)), demands...))
 	random := c.random
 	c.members = pick(random, 4, 8, 20)
 	c.gateways = pick(random, 1, 1, 1, 2)
+
 	key := weighted(random, []int{45, 35, 20}, byAddress, byEverybody, byLogin)
 	if key == byLogin {
 		c.cookies = true
 		c.balancing = oneAddress
 	}
+
 	code, announces := pick(random, 429, 429, 503), pick(random, saysNothing, saysTruth)
 	c.traits = traitNames{"a limit for " + key, fmt.Sprint("a limit with ", code), "announces " + announces}
 	c.traits.addIf(c.demand < 1, "a slow crawl")
 	c.traits.addIf(c.demand >= 5, "a fast crawl")
+
 	active := min(longestStory, seconds(mostRequests/c.demand)).Seconds() * uniform(random, 0.3, 1)
 	story := seconds(0.6 * active)
 	c.then(c.healthy(story / 10))
 	for c.crawlTime < story {
 		c.then(c.drawEpisode(seconds(active*uniform(random, 0.08, 0.25)), key, code, announces))
 	}
+
 	ending := seconds(0.15 * active)
 	c.then(c.healthy(ending))
 	if ending < healthyEnding {
@@ -157,6 +169,7 @@ func (c *changingWorld) drawEpisode(lasts time.Duration, key string, code int, a
 	if rate >= 1 && random.IntN(4) > 0 { // the other kinds round a low rate too much
 		l = newLimiter(random, math.Round(rate), c.pageTime)
 	}
+
 	strays := c.strays(lasts, pick(random, 0.005, 0.02, 0.05, 0.2), pick(random, code, 429, 502, 503))
 	return weighted(random, []int{30, 15, 10, 15, 15, 15},
 		c.limited(lasts, l, key, code, announces), c.limited(lasts, l, key, code, announces).beside(strays), strays,
@@ -174,7 +187,8 @@ func (r *result) pagesBetween(from, until time.Duration) (count float64) {
 	return count
 }
 
-// score returns how many of the allowed pages have arrived. A burst in one episode makes up for no other.
+// score returns how many of the allowed pages have arrived, and a description of each episode.
+// Extra pages in one episode do not make up for missing ones in another.
 func (c *changingWorld) score(r *result) (got, allowed float64, story string) {
 	var from time.Duration
 	var parts []string
@@ -188,13 +202,14 @@ func (c *changingWorld) score(r *result) (got, allowed float64, story string) {
 	return got, allowed, strings.Join(parts, "; ")
 }
 
-// outcomeOf counts only the allowed pages of r. The story says how many each episode has had.
+// outcomeOf returns the outcome of r, in which only the allowed pages count. story says how many
+// pages each episode has had.
 func (c *changingWorld) outcomeOf(r *result) (o outcome, story string) {
 	got, allowed, story := c.score(r)
 	o = r.outcome(0, c.traits)
 	o.Pages = got
 	o.Percent = 100 * got / allowed
-	o.Seconds = 0 // the story sets the time
+	o.Seconds = 0 // The episodes fix the length of the crawl.
 	return o, story
 }
 
@@ -210,6 +225,7 @@ func TestWorlds_ChangingSitesAreCrawledAsFastAsTheyAllow(t *testing.T) {
 			seed, o.Percent, r.rejected, c.demand, c.members, c.gateways, story)
 		return o
 	})
+
 	atMost(t, "changing_worlds_median_share_of_pages_missed", all.median(shareMissed), limit{bound: 0.1, goal: 0.05})
 	atMost(t, "changing_worlds_p95_share_of_pages_missed", all.quantile(0.95, shareMissed), limit{bound: 0.55, goal: 0.2})
 }

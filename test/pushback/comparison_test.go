@@ -23,9 +23,9 @@ var (
 	savedOutcomes = flag.String("saved", "", "the directory in which comparisons keep the outcomes of each program, to crawl no world twice")
 )
 
-// A commit is worse if its lost pages or its purchases exceed those of each of schedulesToJudge
-// earlier schedules by more than this share, or if one trait is clearly worse
-// (trait_comparison_test.go).
+// A commit is worse if its lost pages or its purchases exceed those of the other commit by more
+// than the share tolerance, in each of schedulesToJudge schedules. It is also worse if one trait is
+// clearly worse (trait_comparison_test.go).
 const schedulesToJudge, tolerance = 3, 0.1
 
 // measure is a column of a comparison.
@@ -45,14 +45,16 @@ var measures = []measure{
 	{"pages", func(t totals) float64 { return t.Pages }, false},
 }
 
-// comparedWorld has the totals of one world. before has one entry for each schedule of the other commit.
+// comparedWorld has the totals of one world. before has one entry for each schedule of the other
+// commit.
 type comparedWorld struct {
 	family string
 	seed   int
 	traits traitNames
 	before []totals
 	after  totals
-	// decidedBefore is that of the first schedule.
+	// decidedBefore has the decisions of the other commit in its first schedule, and decidedAfter
+	// has those of this commit.
 	decidedBefore, decidedAfter decisions
 }
 
@@ -68,6 +70,7 @@ func (c *comparison) addFamily(t *testing.T, count int) {
 		fmt.Printf("The other commit does not have %s, so it is left out.\n", test)
 		return
 	}
+
 	all := forEachSeed(t, count, func(t *testing.T, seed int) comparedWorld {
 		w := comparedWorld{family: strings.TrimPrefix(familyOf(t), "TestWorlds_"), seed: seed}
 		for n := range *baseSchedules {
@@ -77,6 +80,7 @@ func (c *comparison) addFamily(t *testing.T, count int) {
 				w.decidedBefore = before.Decisions
 			}
 		}
+
 		after := savedOrCrawled(t, process{os.Args[0], *schedule}, seed)
 		w.after = after.totals
 		w.traits = after.Traits
@@ -86,7 +90,8 @@ func (c *comparison) addFamily(t *testing.T, count int) {
 		}
 		return w
 	})
-	*c = append(*c, slices.DeleteFunc(all, func(w comparedWorld) bool { return w.family == "" })...) // those have failed the test
+	// A world without a family has failed its test.
+	*c = append(*c, slices.DeleteFunc(all, func(w comparedWorld) bool { return w.family == "" })...)
 }
 
 // asInOlderCommit leaves out what a commit without digests does not measure.
@@ -108,18 +113,20 @@ func savedOrCrawled(t *testing.T, p process, seed int) outcome {
 		hash = fmt.Sprintf("%.8x", sha256.Sum256(content))
 		programHashes.Store(p.program, hash)
 	}
+
 	dir := filepath.Join(cmp.Or(*savedOutcomes, t.TempDir()), fmt.Sprint(hash), familyOf(t))
 	file := filepath.Join(dir, fmt.Sprint(seed, "-", p.schedule))
 	if saved, err := readOutcome(file); err == nil {
 		return saved
 	}
+
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return crawlInProcess(t, p, seed, file)
 }
 
-// sums returns the total of m for each schedule of the other commit, and for this one.
+// sums returns the total of m for each schedule of the other commit, and the total for this commit.
 func (c comparison) sums(m measure) (before []float64, after float64) {
 	before = make([]float64, len(c[0].before))
 	for _, w := range c {
@@ -137,11 +144,13 @@ func (c comparison) report(out io.Writer) error {
 	if len(c) == 0 {
 		return errors.New("the two commits have none of these worlds in common")
 	}
+
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprint(table, "before -> after\tworlds")
 	for _, m := range measures {
 		fmt.Fprint(table, "\t", m.name)
 	}
+
 	for rest := c; len(rest) > 0; {
 		end := slices.IndexFunc(rest, func(w comparedWorld) bool { return w.family != rest[0].family })
 		if end < 0 {
@@ -156,6 +165,7 @@ func (c comparison) report(out io.Writer) error {
 	changed := slices.DeleteFunc(slices.Clone(c), func(w comparedWorld) bool { return w.after == w.before[0] })
 	c.printDecisions(out)
 	c.printDigests(out, changed)
+
 	for _, m := range measures {
 		changed.printLargestChanges(out, m)
 		err = errors.Join(err, c.judge(m))
@@ -193,7 +203,8 @@ func (c comparison) printRow(table io.Writer, name string) {
 	}
 }
 
-// printLargestChanges prints the three worlds in which m has risen most, and the one in which it has fallen most.
+// printLargestChanges prints the three worlds in which m has risen most, and the one in which it
+// has fallen most.
 func (c comparison) printLargestChanges(out io.Writer, m measure) {
 	slices.SortStableFunc(c, func(a, b comparedWorld) int { return cmp.Compare(b.change(m), a.change(m)) })
 	for i, w := range c {

@@ -32,7 +32,8 @@ func withAllowances(s *setup) (total int) {
 	return total
 }
 
-// guestQuota limits each address's requests without a cookie, as Django REST framework's AnonRateThrottle does.
+// guestQuota limits each address's requests without a cookie, as Django REST framework's
+// AnonRateThrottle does.
 func guestQuota(n int, period time.Duration) model {
 	guest := func(v *visit) string {
 		if v.cookie != "" {
@@ -45,7 +46,8 @@ func guestQuota(n int, period time.Duration) model {
 
 func everyFifth(page int) bool { return page%5 == 4 }
 
-// imagesBehindACache crawls images, whose cache ignores the query and asks origin only for what it has not stored.
+// imagesBehindACache sets up a crawl of images. Their cache ignores the query, and asks origin only
+// for an image that it has not stored.
 func imagesBehindACache(s *setup, origin model) {
 	s.url = func(page int) (string, string) { return mainHost, fmt.Sprintf("/img/%d.jpg", page) }
 	s.pageFields = func(*visit) []message.Field { return []message.Field{{Name: "Content-Type", Value: "image/jpeg"}} }
@@ -69,12 +71,12 @@ func withoutHead(r *rejection) model {
 	return when(func(v *visit) bool { return v.method == http.MethodHead }, r)
 }
 
-// controlWorld is a crawl in which control requests can cost more than they decide.
+// controlWorld is a crawl in which control requests can cost more than their results are worth.
 type controlWorld struct {
 	setup
 	// trait is the kind of site, and about has its details.
 	trait, about string
-	// unobtainable counts the pages that nobody gets.
+	// unobtainable counts the pages that no client can get.
 	unobtainable int
 }
 
@@ -85,6 +87,7 @@ func generateForControls(seed int) *controlWorld {
 	w.jitter = 0.2
 	w.clients = pick(w.random, 1, 4, 8, 16)
 	w.pages = w.between(30, 60) * min(w.clients, 8)
+
 	pick(w.random, w.banPartOfTheList, w.allowEachAddressAFewPages, w.limitGuests, w.loseFiles, w.failHeads)()
 	return w
 }
@@ -135,6 +138,7 @@ func TestWorlds_ControlsCostLessThanWhatTheyDecide(t *testing.T) {
 		w := generateForControls(seed)
 		wanted := w.pages - w.unobtainable
 		ours, loop := crawlWithGateway(t, w.setup), crawlWithPeer(t, generateForControls(seed).setup, wanted)
+
 		o := ours.outcome(wanted, traitNames{w.trait})
 		o.Peer = loop.totals(wanted)
 		o.FallsShort = o.Lost > 0 || o.Seconds > 1.5*o.Peer.Seconds+30
@@ -142,6 +146,7 @@ func TestWorlds_ControlsCostLessThanWhatTheyDecide(t *testing.T) {
 			seed, ours, o.Peer.Seconds, loop.rejected, w.members, w.clients, w.about)
 		return o
 	})
+
 	all.shareAtMost(t, "control_worlds_share_worse_than_loop", fallsShort, 0.03, 0.05)
 	all.shareAtMost(t, "control_worlds_share_with_missing_page", missesAPage, 0.01, 0.02)
 }

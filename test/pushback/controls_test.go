@@ -53,7 +53,8 @@ func TestControlsLeaveTheAllowancesOfAListToTheCrawl(t *testing.T) {
 	})
 }
 
-// A rest without these conditions would make one working exit after the other rest, or provoke the site.
+// An exit rests only under certain conditions. Without those, one working exit after another would
+// rest at these sites, or the crawl would provoke further rejections.
 func TestRestsHarmNoCrawlOfAListThatIsNotBanned(t *testing.T) {
 	of := func(members int, m func(*setup) model, b bounds) func(*setup) bounds {
 		return func(s *setup) bounds {
@@ -76,7 +77,8 @@ func TestARestingExitIsUsedAgainWhenItIsNeeded(t *testing.T) {
 		listOf(s, 10)
 		s.pages = 400
 		served := 0
-		s.model = when(func(v *visit) bool { // the first five addresses are banned, and later the other five instead
+		// The first five addresses are banned at first, and the other five later instead.
+		s.model = when(func(v *visit) bool {
 			served++
 			return (v.address < member(5)) == (served < 200)
 		}, forbidden)
@@ -92,14 +94,17 @@ func TestAQuotaForGuestsNeitherStopsNorMovesALogin(t *testing.T) {
 				s.clients = clients
 				s.cookies = true
 				s.sessions = true
+
 				exits := map[string]bool{}
 				site := either(guestQuota(4, time.Hour), pages(everyFifth, forbidden))
 				s.model = func(v *visit) *rejection {
 					exits[v.address] = true
 					return site(v)
 				}
+
 				return func(r *result) error {
-					// A session whose first page is private may still move, because its exit has not worked yet.
+					// A session whose first page is private may still move, because its exit has
+					// not worked yet.
 					if len(exits) > 2*clients-1 || r.slowest > 20*time.Second {
 						return fmt.Errorf("%d exits were used, and a request took %v", len(exits), r.slowest)
 					}
@@ -136,7 +141,8 @@ func TestARunOfMissingFilesCostsLittle(t *testing.T) {
 	}
 }
 
-// A working file must never clear an exit, because a cache serves it to a banned address too.
+// A file that is served must never count as evidence that an exit works, because a cache serves it
+// to a banned address too.
 func TestABanBehindACacheOfImagesIsStillFound(t *testing.T) {
 	cases{
 		"half of a list": func(s *setup) bounds {
@@ -147,7 +153,9 @@ func TestABanBehindACacheOfImagesIsStillFound(t *testing.T) {
 		"a limit": func(s *setup) bounds {
 			listOf(s, 4)
 			imagesBehindACache(s, perKey(address, 20, 30*time.Second, forbidden, false))
-			return bounds{lost: 50, rejected: 400} // about 30 are lost, and half of all if a file could clear an exit
+			// About 30 pages are lost. Half of all would be lost if a cached file could show that
+			// an exit works.
+			return bounds{lost: 50, rejected: 400}
 		},
 	}.run(t, unchanged)
 }
@@ -187,10 +195,13 @@ func TestARequestDoesNotWaitForAQueuedControlBesideIdleExits(t *testing.T) {
 		s.pages = 100
 		s.site = &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}, RateLimit: site.RateLimit{PerExit: site.RateOf(2.0 / 60)}}
 		var first string
-		s.model = when(func(v *visit) bool { // no page has shown yet that others work, so this exit gets a control
+		// The first exit is rejected before any page has shown that others work, so it gets a
+		// control request.
+		s.model = when(func(v *visit) bool {
 			first = cmp.Or(first, v.address)
 			return v.address == first
 		}, forbidden)
+
 		return func(r *result) error {
 			if r.delivered < r.pages || r.slowest > 10*time.Second {
 				return fmt.Errorf("a request has taken %v", r.slowest)
@@ -219,6 +230,7 @@ func TestARunOfForbiddenURLsNamesEveryCause(t *testing.T) {
 				s.crawlTime = 2 * time.Minute
 				s.watched = true
 				c.prepare(s)
+
 				return func(r *result) error {
 					if !r.wasTold(c.words) || r.wasTold("limits the rate") {
 						return fmt.Errorf("the user was told %q", r.told)
@@ -243,6 +255,7 @@ func TestARequestDoesNotWaitForTheControlOfASilentExit(t *testing.T) {
 			silent = v.address
 			return true
 		}, status(http.StatusTooManyRequests))
+
 		s.delay = func(v *visit) time.Duration {
 			if v.address == silent && v.cookie == "" {
 				return 100 * time.Second

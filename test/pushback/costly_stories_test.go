@@ -52,7 +52,8 @@ func checkStories(t *testing.T, stories map[string]costlyStory) {
 	}
 }
 
-// blocksFor allows 20 pages in any minute for each of four addresses. The clients want three times as many.
+// blocksFor returns a world whose site allows 20 pages in any minute for each of four addresses,
+// and blocks for the time block when that is exceeded. The clients want three times as many pages.
 func blocksFor(block time.Duration, key, announces string) func(seed int) *costlyWorld {
 	return func(seed int) *costlyWorld {
 		site := costlySite{limiter: limiter.SlidingWindow(20, time.Minute), key: key, announces: announces, cost: costsBlock, block: block}
@@ -77,7 +78,8 @@ func TestALimitThatBlocksIsRarelyExceeded(t *testing.T) {
 	})
 }
 
-// quotaOf states a quota of 20 pages a minute for each address, which is reset after that period.
+// quotaOf returns a site that states a quota for each address. The quota is reset after period, and
+// amounts to 20 pages a minute.
 func quotaOf(period time.Duration) costlySite {
 	return costlySite{limiter: limiter.FixedWindow(20.0/60, period.Seconds(), 0), key: byAddress, announces: saysQuota, cost: costsNothing}
 }
@@ -116,6 +118,7 @@ func TestAStatedQuotaIsSpreadOverItsPeriod(t *testing.T) {
 		site := quotaOf(minute)
 		site.limiter = limiter.FixedWindow(1, 30, 0)
 		w := newCostlyWorld(seed, site, 8, 30*minute)
+
 		judge := w.model
 		taken := map[string]bool{}
 		w.model = func(v *visit) *rejection {
@@ -127,6 +130,7 @@ func TestAStatedQuotaIsSpreadOverItsPeriod(t *testing.T) {
 		}
 		return w
 	}
+
 	checkStories(t, map[string]costlyStory{
 		"clients with a timeout":          {world: impatient, leastPercent: 85, mostTimeouts: 60},
 		"a ban at the seventh rejection":  {world: banning(minute), leastPercent: 85, mostBanned: 1},
@@ -138,7 +142,7 @@ func TestAStatedQuotaIsSpreadOverItsPeriod(t *testing.T) {
 	})
 }
 
-// withoutLimit has clients that want two pages a second.
+// withoutLimit returns a world with the episodes of story, whose clients want two pages a second.
 func withoutLimit(story func(c *changingWorld) []episode) func(seed int) *costlyWorld {
 	return func(seed int) *costlyWorld {
 		w := &costlyWorld{changingWorld: newChangingWorld(seed, 2)}

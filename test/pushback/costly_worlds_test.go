@@ -18,7 +18,8 @@ type costlySite struct {
 	limiter        limiter.Limiter
 	key, announces string
 	cost           string
-	// block is the length for costsBlock, and strikes the number of rejections for costsBan.
+	// block is the length of a block for costsBlock. strikes is the number of rejections that lead
+	// to the ban for costsBan.
 	block   time.Duration
 	strikes int
 	// liftedAfter is 0 if the limit stays. A ban outlasts the limit.
@@ -44,7 +45,7 @@ type costlyWorld struct {
 	banned map[string]bool
 }
 
-// newCostlyWorld has clients that ask for demand pages a second.
+// newCostlyWorld returns a world whose clients ask for demand pages a second.
 func newCostlyWorld(seed int, site costlySite, demand float64, lasts time.Duration) *costlyWorld {
 	w := &costlyWorld{changingWorld: newChangingWorld(seed, demand), site: site, banned: map[string]bool{}}
 	w.clients = 8
@@ -72,7 +73,7 @@ func newCostlyWorld(seed int, site costlySite, demand float64, lasts time.Durati
 	return w
 }
 
-// banAfter bans an address for good at that rejection.
+// banAfter makes the site ban an address permanently once it has had that many rejections.
 func (w *costlyWorld) banAfter(strikes int) {
 	ban := limiter.NewBan(strikes, limiter.Forever)
 	judge := banning(ban, forbidden, w.model)
@@ -117,8 +118,8 @@ func generateCostly(seed int) *costlyWorld {
 	return w
 }
 
-// costlyWorldCount is lower than that of the other families in a large run, because each crawl
-// takes several times as long.
+// costlyWorldCount returns the number of worlds in this family. In a large run it is lower than in
+// the other families, because each crawl takes several times as long.
 func costlyWorldCount() int { return max(min(*worlds*4/3, 40), *worlds/5) }
 
 func TestWorlds_CostlyLimitsAreRarelyExceeded(t *testing.T) {
@@ -132,5 +133,6 @@ func TestWorlds_CostlyLimitsAreRarelyExceeded(t *testing.T) {
 			seed, o.Percent, r.rejected, r.failures["timeout"], len(w.banned), w.timeout, w.site, story)
 		return o
 	})
+
 	atMost(t, "costly_worlds_median_share_of_pages_missed", all.median(shareMissed), limit{bound: 0.55, goal: 0.1})
 }

@@ -26,11 +26,13 @@ func (w *world) crawl() *result {
 		})
 	}
 	clients.Wait()
+
 	took := time.Since(w.began)
-	sleep(w.Context(), w.afterwards+time.Second) // for the next report
+	sleep(w.Context(), w.afterwards+time.Second) // Wait for the next report.
 	if w.watched {
 		w.look(w.Context())
 	}
+
 	status, err := w.client.SiteStatus(w.Context())
 	w.must(err)
 	blockedTries := 0
@@ -38,6 +40,7 @@ func (w *world) crawl() *result {
 		w.must(err)
 		blockedTries += int(usage.Results.BlockedTries)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sites.mu.Lock()
@@ -50,6 +53,7 @@ func (w *world) crawl() *result {
 		r.findings = append(r.findings, f.Conclusion)
 	}
 	r.requests, r.rejected, r.vendorPages, r.vendorBytes = s.requests, s.rejected, s.vendorPages, s.vendorBytes
+
 	s.digest.told(&r)
 	r.digest = s.digest.String()
 	return &r
@@ -131,7 +135,8 @@ func (w *world) fetchWithRetries(client, page int) fetchResult {
 	}
 }
 
-// leavingClient closes its connection at a deadline. As with HTTP/1.1, that does not end the context of its request.
+// leavingClient is a client that closes its connection at a deadline. As with HTTP/1.1, that does
+// not end the context of its request.
 type leavingClient struct {
 	message.NoClient
 	deadline time.Time
@@ -143,6 +148,7 @@ func (w *world) fetch(client, page int) fetchResult {
 	if w.timeout == 0 {
 		return w.send(w.Context(), client, page, message.NoClient{})
 	}
+
 	peer := leavingClient{deadline: time.Now().Add(w.timeout)}
 	done := make(chan fetchResult, 1)
 	w.sending.Go(func() { done <- w.send(w.open, client, page, peer) })
@@ -153,6 +159,7 @@ func (w *world) fetch(client, page int) fetchResult {
 		}
 	case <-time.After(w.timeout):
 	}
+
 	w.noteFailure("timeout")
 	return timedOut
 }
@@ -170,12 +177,14 @@ func (w *world) sendRequest(ctx context.Context, client, page int, req *message.
 	if session != "" {
 		user += ",session=" + session
 	}
+
 	route, rejected := w.gatewayFor(client).Admit(user, login.Password.Reveal(), true)
 	if rejected != nil {
 		w.Error(rejected.Text)
 		return gotFinalError
 	}
 	defer route.Close()
+
 	answer := w.ask(req, login.Username, session)
 	resp, failed := route.RoundTrip(ctx, req)
 	answer(resp)
@@ -183,6 +192,7 @@ func (w *world) sendRequest(ctx context.Context, client, page int, req *message.
 	if failed == nil {
 		defer resp.Body.Close()
 	}
+
 	switch {
 	case peer.Left():
 		return timedOut
@@ -193,11 +203,13 @@ func (w *world) sendRequest(ctx context.Context, client, page int, req *message.
 		resp.Body.Stream(&message.Buffer{})
 		return errorOfStatus(resp.Status)
 	}
+
 	w.noteBatch(client, resp)
 	err := w.readPage(req.Path, resp)
 	if errors.Is(err, errWrongBody) {
 		w.Errorf("page %d: %v", page, err)
 	}
+
 	switch {
 	case peer.Left():
 		return timedOut
@@ -238,6 +250,7 @@ func (s *setup) request(client, page int) *message.Request {
 	if s.otherHostEvery > 0 && page%s.otherHostEvery == 0 {
 		host = "other.test"
 	}
+
 	req := &message.Request{
 		Head:        message.Head{Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}},
 		Destination: message.Destination{Host: host, Address: host + ":80"}, Authority: host, Path: path, Client: message.NoClient{},
@@ -251,6 +264,7 @@ func (s *setup) request(client, page int) *message.Request {
 		req.Body = &message.Buffer{Content: []byte(path)}
 		req.Length = int64(len(path))
 	}
+
 	if s.personalize != nil {
 		s.personalize(client, req)
 		req.Target = "http://" + host + req.Path

@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// drawCrawler gives each trait its own random numbers, so that a seed keeps its site and its other traits when one changes.
+// drawCrawler draws the traits of the crawler. Each trait has its own random numbers, so that a
+// seed keeps its site and its other traits when one trait changes.
 func (g *traits) drawCrawler(seed int) {
 	g.url = func(page int) (string, string) { return mainHost, fmt.Sprint("/page/", page) }
 	for i, trait := range []struct {
@@ -23,6 +24,7 @@ func (g *traits) drawCrawler(seed int) {
 			trait.draw(random)
 		}
 	}
+
 	// The clients give up as late as the retry loop.
 	g.requeuesUntil = g.wanted()
 	g.crawlTime = longestCrawl
@@ -42,7 +44,8 @@ func (g *traits) drawRetries(random *rand.Rand) {
 	g.describeCrawler("retries: %d", g.retries)
 }
 
-// drawConnections leaves the limit as it is, so that the crawler may want far more than the site allows, or less.
+// drawConnections changes the number of connections, but not the limit. The crawler may then want
+// far more than the site allows, or less.
 func (g *traits) drawConnections(random *rand.Rand) {
 	clients := pick(random, 1, 2, 64, 64, 128)
 	g.describeCrawler("%d connections in place of %d", clients, g.clients)
@@ -64,6 +67,7 @@ func (g *traits) drawSection(random *rand.Rand) {
 	if g.key == byNothing {
 		return
 	}
+
 	every := pick(random, 2, 4, 10)
 	g.section = "/search/"
 	g.url = func(page int) (string, string) {
@@ -84,16 +88,19 @@ func (g *traits) drawOtherHosts(random *rand.Rand) {
 		if random.Float64() >= share {
 			continue
 		}
+
 		host := fmt.Sprintf("host-%d.test", len(hosts)/pagesEach)
 		if _, drawn := responses[host]; !drawn {
 			responses[host] = drawOpenWebHost(random)
 		}
+
 		hosts[page] = host
 		delete(g.bad, page)
 		if responses[host] != nil {
 			g.hopeless[page] = true
 		}
 	}
+
 	g.otherHosts = responses
 	onMainHost := g.url
 	g.url = func(page int) (string, string) {
@@ -103,7 +110,8 @@ func (g *traits) drawOtherHosts(random *rand.Rand) {
 		return onMainHost(page)
 	}
 	g.pageFields = func(v *visit) []message.Field {
-		if strings.HasSuffix(v.host, "1.test") || strings.HasSuffix(v.host, "2.test") { // a fifth of the hosts are shops of a platform
+		// A fifth of the hosts are shops of a platform.
+		if strings.HasSuffix(v.host, "1.test") || strings.HasSuffix(v.host, "2.test") {
 			return []message.Field{shopifysField}
 		}
 		return nil
@@ -114,11 +122,13 @@ func (g *traits) drawOtherHosts(random *rand.Rand) {
 		}
 		return responses[v.host]
 	}
+
 	g.describeCrawler("%d pages on %d other hosts, of which %d pages are hopeless", len(hosts), len(responses), len(g.hopeless))
 }
 
-// drawOpenWebHost returns what a host of a broad crawl gives every client, or nil for pages. The shares are estimates. Behind a proxy, a
-// missing DNS record looks like a refused connection.
+// drawOpenWebHost returns the rejection that a host of a broad crawl gives every client, or nil if
+// it serves pages. The shares are estimates. Behind a proxy, a missing DNS record looks like a
+// refused connection.
 func drawOpenWebHost(random *rand.Rand) *rejection {
 	return weighted(random, []int{69, 12, 2, 4, 4, 1, 4, 1, 1, 2},
 		nil, refused, dropped, status(403), challenge, status(429), status(404), status(500), status(503), badCertificate)

@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
-// cause is why a site has truly rejected a request.
+// cause is the true reason why a site has rejected a request.
 type cause string
 
 const (
@@ -61,7 +61,7 @@ func (d decisions) addAll(other decisions) {
 	}
 }
 
-// printCounts has a row for each rule that has decided, and then names the others.
+// printCounts prints a row for each rule that has decided, and then names the other rules.
 func (d decisions) printCounts(out io.Writer) {
 	var deciding, idle []string
 	for _, rule := range rules.Names() {
@@ -78,7 +78,7 @@ func (d decisions) printCounts(out io.Writer) {
 	}
 }
 
-// printChanges has a row for each rule whose decisions differ from those before.
+// printChanges prints a row for each rule whose decisions differ from those before.
 func (d decisions) printChanges(out io.Writer, before decisions) {
 	if len(before) == 0 {
 		fmt.Fprintln(out, "The other commit has counted no decisions of its rules.")
@@ -134,8 +134,8 @@ func printByCause(out io.Writer, title string, names []string, cell func(rule st
 type decisionLog struct {
 	mu     sync.Mutex
 	counts decisions
-	// last has the cause of each rejection that no page has followed. With an empty path, it has that
-	// of the exit's last rejection.
+	// last has the cause of the last rejection for each exit and path, until that path is served
+	// through the exit. The entry with an empty path has the cause of the exit's last rejection.
 	last map[exitAndPath]cause
 }
 
@@ -148,10 +148,11 @@ func newDecisionLog() *decisionLog {
 // decided has the decisions of this process if it crawls one world for make bench-worlds.
 var decided *decisionLog
 
-// decidedInAllWorlds sums up the outcomes of those processes.
+// decidedInAllWorlds is the sum of the decisions of those processes.
 var decidedInAllWorlds = decisions{}
 
-// visit notes that a site has given v, which is for that path, the rejection r or a page.
+// visit records that a site has responded to v, a request for path, with the rejection r. A nil r
+// means a page.
 func (l *decisionLog) visit(v *visit, path string, r *rejection) {
 	if l == nil {
 		return

@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// digest sums up all that the sites of a world have received and its clients have got, with the times.
-// A change that keeps every digest has changed no crawl. A nil *digest ignores the events.
+// digest is a hash of everything that the sites of a world have received and its clients have got, with
+// the times. A change that keeps every digest has changed no crawl. A nil *digest ignores the events.
 type digest struct {
 	mu   sync.Mutex
 	hash hash.Hash
@@ -54,7 +54,8 @@ func (d *digest) responded(client int, resp *message.Response, failed *message.F
 	}
 }
 
-// told adds what the user has read. Its order is not part of the crawl.
+// told adds what the user has read. The lines are sorted, because their order does not affect the
+// crawl.
 func (d *digest) told(r *result) {
 	lines := slices.Clone(r.findings)
 	for _, s := range r.told {

@@ -22,8 +22,8 @@ type disruptedWorld struct {
 	excusedLosses int
 }
 
-// generateDisrupted gives the seeds the three faults in turn, so that a small run has enough
-// worlds of each.
+// generateDisrupted chooses one of the three faults by the seed modulo three, so that a small run
+// has enough worlds of each.
 func generateDisrupted(seed int) *disruptedWorld {
 	w := &disruptedWorld{changingWorld: newChangingWorld(seed, 4)}
 	w.random = rand.New(rand.NewPCG(uint64(seed), 16))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// outcomes are those of one family.
+// outcomes has the outcomes of the worlds of one family.
 type outcomes []outcome
 
 func (all outcomes) sum(of func(outcome) float64) (sum float64) {
@@ -47,17 +47,19 @@ func (all outcomes) count(has func(outcome) bool) (count float64) {
 func fallsShort(o outcome) bool  { return o.FallsShort }
 func missesAPage(o outcome) bool { return o.Lost > 0 }
 
-// The ratios add 1 to both sides, so that a peer without a rejection divides nothing by 0.
+// The ratios add 1 to both sides, so that a peer without a rejection causes no division by 0.
 func timeVsPeer(o outcome) float64       { return (o.Seconds + 1) / (o.Peer.Seconds + 1) }
 func rejectionsVsPeer(o outcome) float64 { return (o.Rejections + 1) / (o.Peer.Rejections + 1) }
 
 func printFigure(name string, value float64) { fmt.Printf("bench %s %.3g\n", name, value) }
 
-// limit has the bound of a figure, which unchanged code holds in every run, and its goal, which fails nothing.
+// limit has the two thresholds of a figure. Unchanged code stays within bound in every run, and
+// exceeding it fails the test. goal is only printed.
 type limit struct{ bound, goal float64 }
 
-// sampled returns the limit for a share of so many worlds. usual is that share in a large run. Unchanged code can miss the goal by
-// sampling, so the bound is at least three standard deviations above the usual share.
+// sampled returns the limit for a share of that many worlds. usual is the share in a large run.
+// Unchanged code can miss the goal by chance in a small sample, so the bound is at least three
+// standard deviations above the usual share.
 func sampled(worlds int, usual, goal float64) limit {
 	deviation := math.Sqrt(usual * (1 - usual) / float64(worlds))
 	return limit{bound: max(goal, usual+3*deviation), goal: goal}
@@ -66,9 +68,11 @@ func sampled(worlds int, usual, goal float64) limit {
 // check prints a figure with its bound and its goal, and returns an error if it exceeds the bound.
 func (l limit) check(name string, value float64) error {
 	printFigure(name, value)
-	if *worlds == 1 { // one world is looked at to understand it, and has no share or median
+	// A single world is run in order to understand it, and has no meaningful share or median.
+	if *worlds == 1 {
 		return nil
 	}
+
 	fmt.Printf("# %s: at most %.3g (goal: %.3g)\n", name, l.bound, l.goal)
 	if value > l.bound {
 		return fmt.Errorf("%s is %.3g, and its bound is %.3g", name, value, l.bound)
@@ -83,7 +87,7 @@ func atMost(t *testing.T, name string, value float64, l limit) {
 	}
 }
 
-// bound returns a limit without a further goal.
+// bound returns a limit whose goal equals its bound.
 func bound(most float64) limit { return limit{most, most} }
 
 // shareAtMost checks the part of the worlds for which has is true. usual and goal are as in sampled.
@@ -92,7 +96,8 @@ func (all outcomes) shareAtMost(t *testing.T, name string, has func(outcome) boo
 	atMost(t, name, all.share(has), sampled(len(all), usual, goal))
 }
 
-// withPools collects the families that can spend money. Needless spending is too rare to have a bound in each of them.
+// withPools collects the outcomes of the families that can spend money. Needless spending is too
+// rare to have a separate bound in each family.
 var withPools outcomes
 
 func (all outcomes) noteSpending(family string) {

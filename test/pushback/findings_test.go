@@ -86,7 +86,7 @@ func TestAFindingIsCertainOnlyWithItsEvidence(t *testing.T) {
 	for name, c := range map[string]struct {
 		model func() model
 		words string
-		// isCertain says that some look has the words without a hedge.
+		// isCertain says that the user reads the words without a hedge at least once.
 		isCertain bool
 	}{
 		"a limit":           {func() model { return bucket(3, 10, status(429)) }, "limits the rate", true},
@@ -101,7 +101,8 @@ func TestAFindingIsCertainOnlyWithItsEvidence(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(s *setup) check {
 				s.pages = 300
-				if c.words == "limits the rate" && c.isCertain { // only a rate that has settled tells a limit from chance
+				// Only a rate that has settled distinguishes a limit from chance.
+				if c.words == "limits the rate" && c.isCertain {
 					s.pages = 900
 				}
 				s.crawlTime = 5 * time.Minute

@@ -36,21 +36,25 @@ var letters = sync.OnceValue(func() []byte {
 	return text
 })
 
-// pageContent differs all the way through between two versions, so that a body that joins them matches neither.
+// pageContent returns the body of one version of a page. Two versions differ throughout, so that a
+// body which joins parts of both matches neither.
 func pageContent(path, version string) []byte {
 	start := int(crc32.ChecksumIEEE([]byte(path+" "+version))) % (len(letters()) - pageBytes)
 	return letters()[start : start+pageBytes : start+pageBytes]
 }
 
-// readPage returns errWrongBody or the error of the body. Only the pages of a world with flaky exits have content.
+// readPage reads the body, and returns its error, or errWrongBody if it is not the expected one.
+// Only the pages of a world with flaky exits have content.
 func (s *setup) readPage(path string, resp *message.Response) error {
 	if s.flaky == nil {
 		return resp.Body.Stream(&message.Buffer{})
 	}
+
 	got := &message.Buffer{Content: make([]byte, 0, pageBytes)}
 	if err := resp.Body.Stream(got); err != nil {
 		return err
 	}
+
 	version := resp.Find(versionField)
 	if version == nil || !bytes.Equal(got.Content, pageContent(path, version.Value)) {
 		return errWrongBody
@@ -58,7 +62,7 @@ func (s *setup) readPage(path string, resp *message.Response) error {
 	return nil
 }
 
-// readPage also tells the auditor for how long the client has read.
+// readPage is like setup.readPage, and also tells the auditor when the client has finished reading.
 func (w *world) readPage(path string, resp *message.Response) error {
 	defer w.sites.log.BodyEnded(valueOf(resp, audit.VisitField))
 	return w.setup.readPage(path, resp)
@@ -81,7 +85,8 @@ type slowBody struct {
 	arrived atomic.Int64
 	err     error
 	peeked  *message.Prefix
-	// streamed says that all of the body was read. Only then is the connection kept, as in package http1.
+	// streamed says that all of the body was read. Only then is the connection kept, as in package
+	// http1.
 	streamed atomic.Bool
 }
 
@@ -97,6 +102,7 @@ func (b *slowBody) receive(ctx context.Context) {
 	if next == arrived && b.fault.Silent {
 		due = due.Add(b.silence)
 	}
+
 	inTime := sleep(ctx, time.Until(due))
 	switch {
 	case b.open.Err() != nil:
@@ -115,11 +121,13 @@ func (b *slowBody) Peek(limit int, wait time.Duration) message.Prefix {
 	if b.peeked != nil {
 		return *b.peeked
 	}
+
 	ctx, cancel := context.WithTimeout(b.open, wait)
 	defer cancel()
 	for ctx.Err() == nil && b.err == nil && len(b.received()) < min(limit, len(b.content)) {
 		b.receive(ctx)
 	}
+
 	b.peeked = &message.Prefix{Content: b.received(), Complete: b.complete(), Err: cmp.Or(b.err, b.open.Err())}
 	return *b.peeked
 }
@@ -136,6 +144,7 @@ func (b *slowBody) Stream(sink message.Sink) error {
 			sink.End(nil)
 			return sink.Flush()
 		}
+
 		if err := cmp.Or(sink.Flush(), b.err); err != nil {
 			return err
 		}

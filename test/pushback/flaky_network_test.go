@@ -21,16 +21,19 @@ import (
 // idleTime is how long the real transport keeps an unused connection.
 const idleTime = 30 * time.Second
 
-// flakyExits describes the exits of a world. Nothing probes them, so no exit is dead or forges, and only rotating exits end their life.
+// flakyExits describes the exits of a world. The simulation has no probes, so no exit is dead or
+// forges responses, and only rotating exits have a limited lifetime.
 type flakyExits struct {
 	flakyproxy.Profile
 	seed uint64
-	// connectFault, unless it is nil, returns a lasting fault of the new connections through an address.
+	// connectFault, unless it is nil, returns a lasting fault of the new connections through an
+	// address.
 	connectFault func(address string) flakyproxy.ConnectFault
 }
 
-// flakyNetwork is a transport.Sender and a transport.Opener that reaches the sites through flaky exits. It keeps connections as the real
-// transport does, because the address of a rotating endpoint belongs to the connection.
+// flakyNetwork is a transport.Sender and a transport.Opener that reaches the sites through flaky
+// exits. It keeps connections as the real transport does, because the address of a rotating
+// endpoint belongs to the connection.
 type flakyNetwork struct {
 	*flakyExits
 	sites   *sites
@@ -62,7 +65,7 @@ type connection struct {
 	idleSince time.Time
 }
 
-// senderTo returns the way from a gateway or the retry loop to the sites.
+// senderTo returns the simulated network through which a gateway or the retry loop reaches the sites.
 func (s *setup) senderTo(sites *sites) transport.Sender {
 	if s.unblocker != nil {
 		return throughUnblocker{s.unblocker, sites}
@@ -79,7 +82,8 @@ func (s *setup) senderTo(sites *sites) transport.Sender {
 	}
 }
 
-// rotates reports whether the list has only one line, which gives each connection a new address.
+// rotates reports whether the list consists of one rotating endpoint, which gives each connection a
+// new address.
 func (s *setup) rotates() bool { return s.flaky != nil && s.flaky.Rotating }
 
 func keyOf(host string, a *transport.Attempt) connectionKey {
@@ -93,7 +97,8 @@ func (n *flakyNetwork) isOpen(c connection) bool {
 	return time.Since(c.idleSince) < idleTime && !ended
 }
 
-// acquire returns a connection that was opened ahead, or the most recent idle connection, or else one that still has to be opened.
+// acquire returns a connection that was opened ahead, or the most recent idle connection, or else
+// one that still has to be opened.
 func (n *flakyNetwork) acquire(host string, a *transport.Attempt) connection {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -101,6 +106,7 @@ func (n *flakyNetwork) acquire(host string, a *transport.Attempt) connection {
 	if c, found := n.takeAheadLocked(key, a); found {
 		return c
 	}
+
 	for a.Reuse && len(n.idle[key]) > 0 {
 		last := len(n.idle[key]) - 1
 		c := n.idle[key][last]
@@ -109,9 +115,11 @@ func (n *flakyNetwork) acquire(host string, a *transport.Attempt) connection {
 			return c
 		}
 	}
+
 	address := addressOf(a)
 	if n.Rotating {
-		// The site treats the new address like one of the members, so the same share of the addresses is refused or exempt.
+		// The site treats the new address like one of the members, so the same share of the
+		// addresses is refused or exempt.
 		address = fmt.Sprint(member(n.random.IntN(n.members)), "#", len(n.byAddress))
 	}
 	if n.byAddress[address] == nil {
@@ -120,7 +128,8 @@ func (n *flakyNetwork) acquire(host string, a *transport.Attempt) connection {
 	return connection{Exit: n.byAddress[address], key: key, address: address}
 }
 
-// newExit gives a member the same speed in the crawls of the gateway and of the loop.
+// newExit creates the exit for an address. A member has the same speed in the crawls of the gateway
+// and of the retry loop.
 func (n *flakyNetwork) newExit(address string) *flakyproxy.Exit {
 	number := uint64(crc32.ChecksumIEEE([]byte(address)))
 	if strings.HasPrefix(address, vendorName) {
@@ -145,6 +154,7 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 	if !a.User.Attach(body.stream) {
 		return nil, &transport.Fault{}
 	}
+
 	reused := !c.idleSince.IsZero()
 	a.Reused = reused
 	if !reused {
@@ -152,11 +162,13 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 			return nil, fault
 		}
 	}
+
 	connected(a)
 	waiting, cancel := context.WithTimeout(open, cmp.Or(a.ResponseTimeout, time.Hour))
 	defer cancel()
 	body.fault = c.NextResponse()
 	r := n.exchange(waiting, c, req, body.fault, seen)
+
 	switch {
 	case r.drops && !reused: // a host that drops packets never accepts the connection
 		sleep(open, a.ConnectTimeout)
@@ -173,12 +185,13 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 	return n.respond(c, req, r, body), nil
 }
 
-// connect opens c, and describes that in use.
+// connect opens c, and records the attempt in use.
 func (n *flakyNetwork) connect(ctx context.Context, c connection, a *transport.Attempt, use *tunnelUse) *transport.Fault {
 	fault := c.NextConnection()
 	if n.connectFault != nil {
 		fault = cmp.Or(n.connectFault(c.address), fault)
 	}
+
 	use.address = c.address
 	use.at = time.Now()
 	use.failed = fault != flakyproxy.ConnectFault{}
@@ -191,6 +204,7 @@ func (n *flakyNetwork) connect(ctx context.Context, c connection, a *transport.A
 	if fault.Hangs {
 		takes = n.Silence
 	}
+
 	switch {
 	case !sleep(ctx, min(takes, a.ConnectTimeout)):
 		return &transport.Fault{Progress: transport.Connected}
@@ -212,8 +226,10 @@ func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.
 	if fault.Limit == 0 {
 		n.sites.log.ConnectionFailed(c.address)
 	}
+
 	v, r := n.sites.arrive(c.address, req)
 	r = n.sites.respond(ctx, v, r, seen)
+
 	if r.drops && c.idleSince.IsZero() {
 		return r
 	}
@@ -227,7 +243,8 @@ func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.
 	return r
 }
 
-// versionOf gives one path in four a new version with each response. The other pages never change.
+// versionOf returns the version of a page. One path in four has a new version with each response,
+// and the other pages never change.
 func (n *flakyNetwork) versionOf(path string) int64 {
 	version := n.versions.Add(1)
 	if crc32.ChecksumIEEE([]byte(path))%4 == 0 {
@@ -237,7 +254,7 @@ func (n *flakyNetwork) versionOf(path string) int64 {
 	return first.(int64)
 }
 
-// respond sends every other version without a length.
+// respond builds the response. Pages with an even version are sent without a length.
 func (n *flakyNetwork) respond(c connection, req *message.Request, r *rejection, body *slowBody) *message.Response {
 	head := message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields}
 	switch {
@@ -254,6 +271,7 @@ func (n *flakyNetwork) respond(c connection, req *message.Request, r *rejection,
 			head.Length = message.Chunked
 		}
 	}
+
 	n.sites.count(c.address, len(body.content))
 	body.began = time.Now()
 	body.stream.received.Add(headBytes)

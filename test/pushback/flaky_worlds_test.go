@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
-// drawFlakyExits has its own random numbers, so that a seed has the same site with and without flaky exits.
+// drawFlakyExits uses its own random numbers, so that a seed has the same site with and without
+// flaky exits.
 func drawFlakyExits(seed int) *flakyExits {
 	random := rand.New(rand.NewPCG(uint64(seed), 4))
 	profile := pick(random, flakyproxy.Datacenter, flakyproxy.Continents, flakyproxy.Shared, flakyproxy.Residential, flakyproxy.Poor, flakyproxy.Free)
@@ -30,7 +31,8 @@ func generateFlaky(seed int) *traits {
 	return g
 }
 
-// generateFlakyFleet gives the pool the speeds and faults of a profile. The vendor has the profile residential.
+// generateFlakyFleet gives the pool the speeds and faults of a profile. The vendor has the profile
+// residential.
 func generateFlakyFleet(seed int) *fleetWorld {
 	f := generateFleet(seed)
 	f.flaky = drawFlakyExits(seed)

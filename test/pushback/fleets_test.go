@@ -7,13 +7,15 @@ import (
 	"time"
 )
 
-// fleetWorld is a generated site behind a pool whose new exits take 90 seconds, with what its crawl may cost.
+// fleetWorld is a generated site behind a pool whose new exits take 90 seconds. It also has the
+// bounds for the cost of its crawl.
 type fleetWorld struct {
 	setup
 	about  string
 	traits traitNames
 	truths truths
-	// lost counts the pages that cannot be had, and bought bounds the purchases. free says that no page may go through the vendor.
+	// lost counts the pages that cannot be fetched, and bought is the most purchases allowed. free
+	// says that no page may go through the vendor.
 	lost, bought int
 	free         bool
 	// hasLogin says that the site limits the cookie that all clients share.
@@ -31,6 +33,7 @@ func generateFleet(seed int) *fleetWorld {
 	f.sessions = random.IntN(4) == 0
 	f.gateways = pick(random, 1, 1, 2)
 	f.vendor = random.IntN(2) == 0
+
 	switch random.IntN(5) {
 	case 0:
 		f.withBans(random)
@@ -49,7 +52,9 @@ func (f *fleetWorld) withLimit(g *traits) {
 	f.lost = len(g.bad)
 	f.bought = len(g.dead)
 	f.hasLogin = g.key == byLogin
-	// A refusal or a closed connection can outlast 15 seconds under a limit that counts over more than 5.
+
+	// Under a limit whose period exceeds 5 seconds, refusals or closed connections can go on for
+	// more than 15 seconds.
 	mayLast := g.key != byNothing && g.limiter.Period > 5*time.Second && (g.status == 0 || g.status == 403 && g.announces != saysTruth)
 	switch {
 	case !mayLast:
@@ -58,7 +63,7 @@ func (f *fleetWorld) withLimit(g *traits) {
 	default:
 		f.bought += 2 // trials
 	}
-	// Before the site has ever worked, two closed connections move a request up.
+	// Until the site has served a page, two closed connections move a request up to the next tier.
 	f.free = len(g.dead) == 0 && !mayLast && (g.status != 0 || g.key == byNothing) && (g.noiseStatus != 0 || g.noise == 0)
 }
 
@@ -95,7 +100,8 @@ func (f *fleetWorld) outcomeOf(r *result) outcome {
 	return o
 }
 
-// crawlFleets checks the advice and the spending. The names of its figures begin with family.
+// crawlFleets crawls generated fleets, and checks the advice and the spending. The names of the
+// figures that it prints begin with family.
 func crawlFleets(t *testing.T, family string, generate func(seed int) *fleetWorld) outcomes {
 	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) outcome {
 		f := generate(seed)
@@ -107,6 +113,7 @@ func crawlFleets(t *testing.T, family string, generate func(seed int) *fleetWorl
 			seed, r, r.failures, f.lost, f.bought, !f.free, f.sessions, f.gateways, f.about)
 		return o
 	})
+
 	all.noteSpending(family)
 	all.checkAdvice(t, family, 0.025, mostFalseElsewhere)
 	return all

@@ -22,6 +22,7 @@ func freezeOneExit(t *testing.T, personalize func(int, *message.Request)) {
 		s.pages = 600
 		rate, freezesAt := float64(s.between(2, 4)), s.between(100, 200)
 		limit := bucket(rate, 1, status(429))
+
 		var (
 			newest     int
 			askedAt    time.Time
@@ -41,6 +42,7 @@ func freezeOneExit(t *testing.T, personalize func(int, *message.Request)) {
 			}
 			return limit(v)
 		}
+
 		return func(r *result) error {
 			if standstill > 5*time.Second {
 				return fmt.Errorf("the site got no new request for %v of simulated time", standstill)
@@ -50,7 +52,8 @@ func freezeOneExit(t *testing.T, personalize func(int, *message.Request)) {
 	})
 }
 
-// Second tries overtake each request that tests such an exit, so that no request shows what has become of it.
+// A second try overtakes each request that tests such an exit, so no request shows that the exit
+// has frozen.
 func TestAnExitThatFreezesDuringItsPauseIsNoticed(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.listed = true
@@ -68,6 +71,7 @@ func TestAnExitThatFreezesDuringItsPauseIsNoticed(t *testing.T) {
 			frozen = r != nil && v.page() >= 50
 			return r
 		}
+
 		return func(r *result) error {
 			if !slices.Contains(r.findings, "firewalls") {
 				return errors.New("the frozen exit was not noticed")

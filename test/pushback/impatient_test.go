@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
-// impatientCrawl has more connections than a site with three pages a second can serve within the timeout.
+// impatientCrawl returns a crawl with more connections than a site with three pages a second can
+// serve within the timeout.
 func impatientCrawl() setup {
 	return setup{
 		listed: true, members: 4, gateways: 1, roundTrip: 20 * time.Millisecond, pageTime: 500 * time.Millisecond, jitter: 0.2,
@@ -19,7 +20,8 @@ func impatientCrawl() setup {
 	}
 }
 
-// pagesPerMinute leaves out the first 30 seconds, in which a limiter allows a burst and no client has left yet.
+// pagesPerMinute returns the speed of a crawl. It leaves out the first 30 seconds, in which a
+// limiter allows a burst and no client has left yet.
 func pagesPerMinute(r *result, until time.Duration) float64 {
 	const from = 30 * time.Second
 	return r.pagesBetween(from, until) / (until - from).Minutes()
@@ -42,11 +44,14 @@ func TestImpatientClientsGetALearnedRate(t *testing.T) {
 		g := &traits{setup: *s, limiter: limiter.FixedWindow(3, 30, 0), key: byEverybody, status: 429, announces: saysTruth}
 		*s = impatientCrawl()
 		s.model = g.judge
+
 		return func(r *result) error {
 			if unread := r.requests - r.rejected - r.delivered; unread > r.delivered/10 {
 				return fmt.Errorf("%d pages were fetched and not read", unread)
 			}
-			return getsPagesPerMinute(0.55 * 180)(r) // so short a crawl is mostly the search for the rate, which varies
+			// The gateway spends most of such a short crawl searching for the rate, and the result
+			// varies.
+			return getsPagesPerMinute(0.55 * 180)(r)
 		}
 	})
 }
@@ -76,6 +81,7 @@ func TestImpatientClientsGetAStatedRate(t *testing.T) {
 			s.site = &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}, RateLimit: site.RateLimit{Total: site.Rate{Count: 3, Seconds: 1}}}
 			s.model = inTotal(bucket(3, 1, status(429)))
 			change(&s)
+
 			r := crawlWithGateway(t, s)
 			t.Logf("%.0f pages a minute", pagesPerMinute(r, r.crawlTime))
 			if err := getsPagesPerMinute(0.7 * 180)(r); err != nil {
@@ -97,11 +103,13 @@ func generateImpatient(seed int) *traits {
 	g.crawlTime = 330 * time.Second
 	g.timeout = seconds(pick(random, 5.0, 10, 15, 30))
 	g.pageTime = seconds(pick(random, 0.1, 0.5, 1.5, 3))
+
 	rate := uniform(random, 1, 4)
 	g.clients = int(rate * g.timeout.Seconds() * uniform(random, 1.2, 3))
 	if g.key == byAddress {
 		rate /= float64(g.members)
 	}
+
 	g.limiter = newLimiter(random, rate, g.pageTime)
 	g.describeCrawler("a timeout of %v, and %v for a page", g.timeout, g.pageTime)
 	return g
@@ -112,6 +120,7 @@ func TestWorlds_ImpatientClientsGetAsManyPagesAsWithARetryLoop(t *testing.T) {
 	all := inEveryWorld(t, (*worlds+4)/5, func(t *testing.T, seed int) outcome {
 		g := generateImpatient(seed)
 		ours, loop := crawlWithGateway(t, g.setup), crawlWithPeer(t, generateImpatient(seed).setup, g.pages)
+
 		o := ours.outcome(0, g.siteTraits())
 		o.Pages = pagesPerMinute(ours, g.crawlTime)
 		o.Percent = 100 * o.Pages / (60 * g.limiter.Rate * g.keys(g.key))
@@ -120,6 +129,7 @@ func TestWorlds_ImpatientClientsGetAsManyPagesAsWithARetryLoop(t *testing.T) {
 		o.describe("as good", "seed %d: %.0f pages a minute; the loop: %.0f; %v", seed, o.Pages, o.Peer.Pages, g)
 		return o
 	})
+
 	printFigure("impatient_worlds_median_pages_vs_loop", all.median(pagesVsLoop))
 	all.shareAtMost(t, "impatient_worlds_share_worse_than_loop", fallsShort, 0.05, 0.1)
 }

@@ -24,7 +24,7 @@ func weighted[T any](random *rand.Rand, percentages []int, choices ...T) T {
 
 func uniform(random *rand.Rand, low, high float64) float64 { return low + (high-low)*random.Float64() }
 
-// newLimiter returns one of the usual kinds, for about that rate.
+// newLimiter returns a limiter of one of the usual kinds, which allows about that rate.
 func newLimiter(random *rand.Rand, rate float64, pageTime time.Duration) limiter.Limiter {
 	switch random.IntN(6) {
 	case 0, 1:
@@ -34,7 +34,8 @@ func newLimiter(random *rand.Rand, rate float64, pageTime time.Duration) limiter
 	case 4:
 		length := pick(random, 3.0, 10)
 		l := limiter.StrictWindow(max(2, int(math.Round(rate*length))), seconds(length))
-		l.Rate = rate // The size of a world follows from the rate that was drawn, and not from the rounded one.
+		// The size of a world follows from the rate that was drawn, and not from the rounded one.
+		l.Rate = rate
 		return l
 	}
 	return limiter.Concurrency(max(1, int(math.Round(rate*pageTime.Seconds()))), pageTime)

@@ -25,7 +25,8 @@ func TestLinksThatAreSignedForAnAddressCostFewRejections(t *testing.T) {
 	}
 }
 
-// A style sheet between the index and its links hides the exit that they are signed for.
+// If a style sheet is fetched between the index and its links, the gateway cannot see which exit
+// the links are signed for.
 func TestSignedLinksAreNotLostIfAnotherFileComesBeforeThem(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		fetchSignedLinks(s, 8, 20)
@@ -62,8 +63,8 @@ func fetchSignedLinks(s *setup, members, links int) {
 	}, forbidden)
 }
 
-// Random URLs may be signed, so a refused one returns to the last exit of its connection. That must
-// neither keep the banned entries in use nor keep the crawl on a few exits.
+// Random URLs may be signed, so a refused one is retried through the last exit that its connection
+// has used. That must neither keep the banned entries in use nor keep the crawl on a few exits.
 func TestRandomURLsStillFindTheBannedEntriesOfALongList(t *testing.T) {
 	const members, banned = 40, 20
 	simulate(t, func(s *setup) check {

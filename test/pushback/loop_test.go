@@ -12,21 +12,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/retryloop"
 )
 
-// longestCrawl is when the loop is stopped.
+// longestCrawl is the time after which the retry loop is stopped.
 const longestCrawl = 30 * time.Minute
 
 // loopClient sends the tries of the retry loop. The client's timeout applies to each try.
 type loopClient struct {
 	*setup
 	sender transport.Sender
-	// generations separate each exit's new connections to a rotating endpoint from those that were given up.
+	// generations counts for each exit how often the loop has reconnected to a rotating endpoint,
+	// so that the connections which it gave up are not used again.
 	generations []int
 }
 
-// crawlWithLoop ends when it has the wanted number of pages. A hopeless page gets only the client's retries.
+// crawlWithLoop crawls with the retry loop until it has the wanted number of pages. A hopeless page
+// gets only the client's retries.
 func crawlWithLoop(ctx context.Context, s *setup, wanted int) *result {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.crawlTime, longestCrawl))
 	defer cancel()
+
 	sites := newSites(s)
 	c := &loopClient{setup: s, sender: s.senderTo(sites), generations: make([]int, max(s.members, s.clients))}
 	options := retryloop.Options{
@@ -36,6 +39,7 @@ func crawlWithLoop(ctx context.Context, s *setup, wanted int) *result {
 	if s.rotates() {
 		options.Reconnect = func(exit int) { c.generations[exit]++ }
 	}
+
 	got := retryloop.New(options).Run(ctx)
 	return &result{
 		delivered: len(got.ArrivedAt), deliveredAt: got.ArrivedAt, lastPage: got.LastPage, took: got.LastPage + got.Idle,
@@ -46,19 +50,23 @@ func crawlWithLoop(ctx context.Context, s *setup, wanted int) *result {
 func (c *loopClient) fetch(ctx context.Context, try retryloop.Try) (got retryloop.Outcome) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, longestCrawl))
 	defer cancel()
+
 	owner := transport.Owner{Session: strconv.Itoa(c.generations[try.Exit])}
 	route := transport.Route{Proxy: &proxyspec.Proxy{Host: member(try.Exit)}, Owner: owner, User: loopUser{received: try.Received}}
 	req := c.request(0, try.Page)
 	got.OtherHost = req.Host != mainHost
+
 	resp, fault := c.sender.RoundTrip(ctx, req, &transport.Attempt{Route: route, Reuse: true, ConnectTimeout: retryloop.LongestSilence})
 	if fault != nil {
 		return got
 	}
 	defer resp.Body.Close()
+
 	got.Status = resp.Status
 	if f := resp.Find("Retry-After"); f != nil {
 		got.RetryAfter = f.Value
 	}
+
 	err := c.readPage(req.Path, resp) // A rejection is read too, so that its connection stays open.
 	got.Arrived = resp.Status == http.StatusOK && err == nil
 	return got

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// missingPages is a ledger that also notes the URLs which the site does not have. The client lacks those, but they are no losses.
+// missingPages is a ledger that also records the URLs for which the site responds with 404. The
+// client lacks those pages, but they do not count as losses.
 type missingPages struct {
 	*losses.Ledger
 	urls sync.Map
@@ -34,6 +35,7 @@ func TestTheSummaryListsExactlyTheURLsThatTheClientLacks(t *testing.T) {
 	if tier.All() {
 		count = 120
 	}
+
 	lost := 0
 	for seed := range count {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -44,10 +46,12 @@ func TestTheSummaryListsExactlyTheURLsThatTheClientLacks(t *testing.T) {
 				g.drawCrawler(seed)
 			}
 			g.parameters += []string{"", "", ",wait=0", ",wait=2"}[seed%4]
+
 			ledger := &missingPages{Ledger: losses.NewLedger()}
 			g.run = runs.New(ledger)
 			var crawled *world
 			r := crawlWithGateway(t, g.setup, func(w *world) { crawled = w })
+
 			var lacking, listed []string
 			for page := range crawled.next {
 				url := losses.URLOf(g.request(0, page))
@@ -55,18 +59,21 @@ func TestTheSummaryListsExactlyTheURLsThatTheClientLacks(t *testing.T) {
 					lacking = append(lacking, url)
 				}
 			}
+
 			report := ledger.Report()
 			for _, loss := range report.URLs {
 				listed = append(listed, loss.URL)
 			}
 			slices.Sort(lacking)
 			slices.Sort(listed)
+
 			if !slices.Equal(listed, lacking) || report.Unlisted > 0 {
 				t.Errorf("the summary has %+v, but the client lacks %q; %v", report.List, lacking, g)
 			}
 			lost += len(lacking)
 		})
 	}
+
 	t.Logf("%d worlds have lost %d URLs", count, lost)
 	if lost == 0 {
 		t.Error("no world has lost a URL, so nothing was compared")

@@ -30,8 +30,8 @@ const (
 type plainStory struct {
 	name  string
 	cause cause
-	// The clients stop after so many pages, or after the time lasts. The lists of the limited sites
-	// are longer than ten exits can crawl in that time.
+	// The clients stop after the number of pages, or after the time lasts. At the limited sites,
+	// there are more pages than ten exits can crawl in that time.
 	pages int
 	lasts time.Duration
 	// newSite returns a site that has had no request yet.
@@ -51,7 +51,7 @@ var plainStories = []plainStory{
 	{name: "a block after a limit", cause: aLimit, pages: 20_000, lasts: time.Hour, newSite: func() rejector {
 		return perAddress(limiter.WithBlock(limiter.SlidingWindow(30, time.Minute), 6*time.Minute))
 	}},
-	// The URLs come back after the crawl's end, so that a Retry-After can be true.
+	// The URLs work again after the crawl has ended, so that a Retry-After can be true.
 	{name: "bad URLs", cause: aBadURL, pages: 300, lasts: 5 * time.Minute, newSite: func() rejector {
 		return closesAfter(0, time.Hour, func(v *visit) bool { return v.page()%10 == 9 })
 	}},
@@ -60,7 +60,8 @@ var plainStories = []plainStory{
 	}},
 }
 
-// closesAfter serves so many of the affected requests, and then rejects them for the time lasts.
+// closesAfter serves the given number of the affected requests, and then rejects them for the time
+// lasts.
 func closesAfter(requests int, lasts time.Duration, isAffected func(*visit) bool) rejector {
 	var ends time.Time
 	return func(v *visit) time.Duration {
@@ -114,7 +115,7 @@ func (c cell) String() string {
 	return name
 }
 
-// crawl has eight clients without retries, which take their next page at once.
+// crawl runs the cell with eight clients without retries, which take their next page at once.
 func (c cell) crawl(t *testing.T, seed int) outcome {
 	s := newSetup(seed)
 	listOf(s, c.exits)
@@ -175,7 +176,7 @@ func reportNeighbours(out io.Writer, table []cell, exceptions map[string]string)
 	return errors.Join(err, columns.Flush())
 }
 
-// The seeds take the cells in turn, so any first seed gives the whole table.
+// The seed modulo the size of the table selects the cell, so any first seed gives the whole table.
 func TestWorlds_NeighboursGetAboutTheSamePages(t *testing.T) {
 	if *baseProgram != "" {
 		t.Skip("the cells are compared with each other, and not with another commit")
@@ -214,7 +215,8 @@ func TestACellFailsIfItIsFarBehindANeighbour(t *testing.T) {
 		"fewer than that":          {got: totals{Pages: 494}, fails: true},
 		"an exception":             {got: totals{Pages: 494}, exceptions: map[string]string{first: "a reason"}},
 	} {
-		// The second cell is a neighbour of the first. The third has a longer list, and so is none.
+		// The second cell is a neighbour of the first. The third has a longer list, and so is not a
+		// neighbour.
 		cells := neighbourCells()
 		table := []cell{cells[0], cells[1], cells[slices.IndexFunc(cells, func(c cell) bool { return c.exits == 2 })]}
 		table[0].got = c.got

@@ -25,7 +25,7 @@ type sites struct {
 	model, robotsModel  model
 	robots              string
 	roundTrip, pageTime time.Duration
-	// jitter is the part by which the time for a page varies.
+	// jitter is the fraction by which the time for a page varies.
 	jitter     float64
 	delay      func(v *visit) time.Duration
 	pageFields func(v *visit) []message.Field
@@ -37,12 +37,14 @@ type sites struct {
 	mu sync.Mutex
 	// random draws the times of the pages.
 	random *rand.Rand
-	// busy counts by address and by cookie.
+	// busy counts the pages that are being served, by address and by cookie.
 	busy    map[string]int
 	allBusy int
-	// requests and rejected count what the model has seen. vendorPages and vendorBytes are what has passed the rotating proxy.
+	// requests and rejected count what the model has seen. vendorPages and vendorBytes count the
+	// traffic through the rotating proxy.
 	requests, rejected, vendorPages, vendorBytes int
-	// turnedAway says that a connection has failed. A gateway cannot tell that from a fault of its proxy.
+	// turnedAway says that a connection has failed. A gateway cannot tell that from a fault of its
+	// proxy.
 	turnedAway bool
 	// batches counts the pages that each cursor has served.
 	batches map[string]int
@@ -86,16 +88,19 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	if !a.User.Attach(conn) || !sleep(ctx, s.roundTrip/2) {
 		return nil, &transport.Fault{}
 	}
+
 	address := addressOf(a)
 	v, r := s.arrive(address, req)
 	if r == nil || !r.refuses {
 		a.Reused = a.Reuse // these proxies always have an idle connection
 		connected(a)
 	}
+
 	size := 0
 	if r == nil && req.Method != http.MethodHead {
 		size = pageBytes
 	}
+
 	r = s.respond(ctx, v, r, auditedVisit(req, a, sent))
 	switch {
 	case r.drops:
@@ -104,6 +109,7 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 		head := message.Head{Status: http.StatusOK, Fields: r.fields, Length: int64(len(s.robots))}
 		return &message.Response{Head: head, Body: &message.Buffer{Content: []byte(s.robots)}}, nil
 	}
+
 	switch {
 	case !sleep(ctx, r.delay+s.roundTrip/2):
 		return nil, broken
@@ -114,6 +120,7 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	case r.status == 0:
 		return nil, broken
 	}
+
 	s.count(address, size)
 	conn.received.Add(int64(headBytes + size))
 	a.User.Received()
@@ -136,19 +143,24 @@ func connected(a *transport.Attempt) {
 	}
 }
 
-// respond takes the site's time for a page, unless the model has rejected v with r. It returns the response, and tells the auditor.
+// respond returns the response to v, and records the visit for the auditor. That is r if the model
+// has rejected v. Otherwise it is the page, after the time that the site takes for it.
 func (s *sites) respond(ctx context.Context, v *visit, r *rejection, seen audit.Visit) *rejection {
 	if r != nil && r.turnsAway() {
 		return r
 	}
+
 	number := ""
-	if ctx.Err() == nil && seen.Method != http.MethodConnect { // neither a tunnel test nor a try that is cut as it connects sends anything
+	// A tunnel test sends no request, and neither does a try that is cut while it connects.
+	if ctx.Err() == nil && seen.Method != http.MethodConnect {
 		number = s.log.Arrive(seen)
 		defer s.log.Leave(number, r != nil && r.isTrouble())
 	}
+
 	if r == nil {
 		r = s.render(ctx, v)
 	}
+
 	if wait, err := strconv.Atoi(valueOf(&message.Response{Head: message.Head{Fields: r.fields}}, "Retry-After")); err == nil {
 		s.log.StatesEnd(time.Now().Add(time.Duration(wait) * time.Second))
 	}
@@ -171,7 +183,8 @@ func (s *sites) render(ctx context.Context, v *visit) *rejection {
 	return page
 }
 
-// silence is a firewall that drops packets. An open connection stays silent, and a new one times out.
+// silence simulates a firewall that drops packets. An open connection stays silent, and a new one
+// times out.
 func silence(ctx context.Context, a *transport.Attempt) *transport.Fault {
 	if !a.Reuse {
 		sleep(ctx, a.ConnectTimeout)
@@ -187,18 +200,21 @@ func silence(ctx context.Context, a *transport.Attempt) *transport.Fault {
 	return &transport.Fault{Progress: transport.Sent}
 }
 
-// arrive asks the model. Unless that rejects the visit, the site is busy with it until leave.
+// arrive asks the model how the site responds. Unless the model rejects the visit, the site is busy
+// with it until leave is called.
 func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cookie := cookieOf(req)
 	v := &visit{address: address, method: req.Method, host: req.Authority, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
+
 	if key := cmp.Or(req.Find("X-Api-Key"), req.Find("User-Agent")); key != nil {
 		v.key = key.Value
 	}
 	if body, posted := req.Body.(*message.Buffer); posted {
 		v.url = string(body.Content)
 	}
+
 	r := s.judgeLocked(v)
 	s.trace.visit(v, r)
 	s.decided.visit(v, req.Path, r)
@@ -217,18 +233,22 @@ func (s *sites) judgeLocked(v *visit) *rejection {
 		}
 		return s.robotsModel(v)
 	}
+
 	s.requests++
 	if r := s.model(v); r != nil {
 		s.rejected++
 		return r
 	}
+
 	s.busy[v.address]++
 	s.busy[v.cookie]++
 	s.allBusy++
+
 	if cursor := v.cursor(); cursor != "" {
 		s.batches[cursor]++
 		v.batch = s.batches[cursor]
 	}
+
 	v.delay = seconds(s.pageTime.Seconds() * (1 + uniform(s.random, -s.jitter, s.jitter)))
 	if s.delay != nil {
 		v.delay += s.delay(v)
@@ -266,7 +286,7 @@ type inMemory struct {
 	running *sync.WaitGroup
 }
 
-// responseWriter streams a response, which is sent on head once its status is known.
+// responseWriter streams a response. It closes head once the status is known.
 type responseWriter struct {
 	*io.PipeWriter
 	response *http.Response
@@ -298,6 +318,7 @@ func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
 	if received.Body == nil {
 		received.Body = io.NopCloser(&bytes.Buffer{})
 	}
+
 	stop := context.AfterFunc(req.Context(), func() { out.CloseWithError(req.Context().Err()) })
 	m.running.Go(func() {
 		defer stop()
@@ -305,6 +326,7 @@ func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
 		w.Flush()
 		out.Close()
 	})
+
 	<-w.head
 	if err := req.Context().Err(); err != nil {
 		in.Close()

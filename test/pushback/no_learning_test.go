@@ -30,6 +30,7 @@ func TestNoLearning_ASiteThatRejectsByChanceIsAboutAsFastAsWithARetryLoop(t *tes
 		s := rejectingAQuarter(seed)
 		s.site = withoutLearning(mainHost)
 		ours, learning := crawlWithGateway(t, *s), crawlWithGateway(t, *rejectingAQuarter(seed))
+
 		var loop *result
 		synctest.Test(t, func(t *testing.T) { loop = crawlWithLoop(t.Context(), rejectingAQuarter(seed), s.pages) })
 		t.Logf("seed %d: the loop takes %.0f s; without learning: %v; with learning: %v", seed, loop.took.Seconds(), ours, learning)
@@ -55,8 +56,10 @@ func TestNoLearning_ATrueLimitWithRetryAfterLosesNoPage(t *testing.T) {
 				s.site = withoutLearning(mainHost)
 				s.model = blockFor(20, block, status(429).with("Retry-After", "10"))
 				change(s)
+
 				return func(r *result) error {
-					// Each block can reject one request of each client and exit, but none that was sent during the stated time.
+					// Each block can reject one request of each client and exit, but none that was
+					// sent during the stated time.
 					most := int(r.took/block+1) * (s.clients + s.members)
 					if r.delivered < r.pages || r.rejected > most {
 						return fmt.Errorf("want every page, and at most %d rejections", most)
@@ -142,12 +145,16 @@ func TestNoLearning_WhatWasLearnedBeforeSlowsNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := prepare()
-			if s.site == nil && s.url == nil { // evidence is kept by Site, so a new Site would start without any
+			// The gateway keeps its evidence by Site, so a Site that is added later would start
+			// without any.
+			if s.site == nil && s.url == nil {
 				s.site = &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}}
 			}
+
 			s.listed = true
 			s.pages = 1000
 			s.crawlTime = time.Minute
+
 			rejecting, isOver := s.model, new(atomic.Bool)
 			s.model = func(v *visit) *rejection {
 				if isOver.Load() {
@@ -155,6 +162,7 @@ func TestNoLearning_WhatWasLearnedBeforeSlowsNothing(t *testing.T) {
 				}
 				return rejecting(v)
 			}
+
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, *s)
 				defer w.stop()
@@ -166,14 +174,17 @@ func TestNoLearning_WhatWasLearnedBeforeSlowsNothing(t *testing.T) {
 	}
 }
 
-// checkSwitchingLearningOff changes the Sites, and expects the speed of a site that has never rejected anything.
+// checkSwitchingLearningOff turns learning off in the Sites. It then expects the speed of a site
+// that has never rejected anything.
 func (w *world) checkSwitchingLearningOff() {
-	w.site = nil // the auditor must not hold the later requests to an earlier rate
+	w.site = nil // The auditor must not apply the earlier rate to later requests.
 	w.specs.Set(site.NewIndex([]*site.Spec{withoutLearning(mainHost), {Namespace: "ns", Name: "shops", Hosts: []string{site.AnyHost}, NoLearning: true}}))
-	sleep(w.Context(), 2*time.Second) // for the next report
+	sleep(w.Context(), 2*time.Second) // Wait for the next report.
+
 	if cooling, _ := w.ledger.Cooldowns(lease.CooldownQuery{Limit: 100, Keep: func(*fleet.Proxy) bool { return true }}); len(cooling) > 0 {
 		w.Errorf("%d exits are still in cooldown", len(cooling))
 	}
+
 	const pages = 40
 	began := time.Now()
 	for page := range pages {
@@ -184,6 +195,7 @@ func (w *world) checkSwitchingLearningOff() {
 	if took, most := time.Since(began), pages*(2*w.pageTime); took > most {
 		w.Errorf("%d pages have taken %v, want at most %v", pages, took, most)
 	}
+
 	paced, err := w.client.PacedTargets(w.Context())
 	w.must(err)
 	for _, p := range paced {

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// generateForOneProxy returns a generated site without exits, whose crawl is as long as one address needs about two minutes for.
+// generateForOneProxy returns a generated site without exits. Its crawl takes about two minutes
+// through one address.
 func generateForOneProxy(seed int) *traits {
 	g := generate(seed)
 	g.members = 0
@@ -17,12 +18,14 @@ func generateForOneProxy(seed int) *traits {
 	return g
 }
 
-// crawlThroughOneProxy gives the proxy that source. Only the entry of a list is suspected of rotating.
+// crawlThroughOneProxy crawls through a single proxy with that source. The gateway tests only the
+// entry of a list for rotation.
 func crawlThroughOneProxy(t *testing.T, seed int, source string) *result {
 	return crawlWithGateway(t, generateForOneProxy(seed).setup, func(w *world) { w.add(&fleet.Proxy{UID: member(0), Source: source}) })
 }
 
-// A proxy that seems to rotate lets each client meet the limit once more. The bounds keep that from growing, and the goal is a few rejections.
+// If a proxy seems to rotate, each client runs into the limit once more. The bounds keep that cost
+// from growing, and the goal is a few rejections.
 func TestWorlds_AFixedProxyPaysLittleForTheTestOfRotation(t *testing.T) {
 	extra := func(o outcome) float64 { return o.Rejections - o.Peer.Rejections }
 	all := inEveryWorld(t, (*worlds+3)/4, func(t *testing.T, seed int) outcome {
@@ -33,8 +36,10 @@ func TestWorlds_AFixedProxyPaysLittleForTheTestOfRotation(t *testing.T) {
 		o.describe(fmt.Sprintf("%+.0f rejections", extra(o)), "seed %d: %v; untested: %v; %v", seed, listed, untested, g)
 		return o
 	})
+
 	atMost(t, "fixed_proxy_median_extra_rejections", all.median(extra), bound(15))
-	// The two crawls of a world also differ by chance, in both directions. The lowest tenth shows by how much.
+	// The two crawls of a world also differ by chance, in both directions. The lowest tenth shows
+	// by how much.
 	printFigure("fixed_proxy_p10_extra_rejections", all.quantile(0.1, extra))
 	atMost(t, "fixed_proxy_p90_extra_rejections", all.quantile(0.9, extra), bound(60))
 }

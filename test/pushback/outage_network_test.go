@@ -27,7 +27,7 @@ const (
 // proxyOutage is a time during which no request gets past its proxy, although the site works.
 type proxyOutage struct {
 	kind outageKind
-	// begins counts from the beginning of the crawl.
+	// begins is the time from the beginning of the crawl to the outage, and lasts is its length.
 	begins, lasts time.Duration
 	// hasDeadEntry adds a proxy that has never passed a probe.
 	hasDeadEntry bool
@@ -58,8 +58,8 @@ func (o *proxyOutage) start(w *world) {
 	w.background(func(ctx context.Context) { o.probe(ctx, w, working) })
 }
 
-// probe stands in for the operator's probes. They fail the proxies once the outage has outlasted
-// three probes, and afterwards find five working proxies a second.
+// probe stands in for the operator's probes. They mark the proxies as unhealthy once the outage has
+// outlasted three probes. After the outage, they mark five proxies a second as healthy.
 func (o *proxyOutage) probe(ctx context.Context, w *world, names []string) {
 	noticedAfter := map[outageKind]time.Duration{networkUnreachable: 2500 * time.Millisecond, packetsVanish: 35 * time.Second}[o.kind]
 	if noticedAfter == 0 || noticedAfter >= o.lasts || !sleep(ctx, o.begins+noticedAfter) {
@@ -107,7 +107,8 @@ type throughOutage struct {
 	sites *sites
 
 	mu sync.Mutex
-	// idle counts the open connections of each address, which a new request finds silent if packets vanish.
+	// idle counts the open connections of each address. If packets vanish, a request on such a
+	// connection gets no response.
 	idle map[string]int
 }
 
@@ -144,7 +145,8 @@ func (n *throughOutage) takeIdle(address string) bool {
 	return true
 }
 
-// fail returns nil if the outage ends while the try is still waiting.
+// fail returns the fault of a try during the outage. It returns nil if the outage ends while the
+// try is still waiting.
 func (n *throughOutage) fail(ctx context.Context, a *transport.Attempt, isReused bool) *transport.Fault {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -28,6 +28,7 @@ func TestAnOutageOfAllProxiesCostsOnlyItsOwnTime(t *testing.T) {
 			simulate(t, func(s *setup) check {
 				*s = *newOutageCrawl(s.seed, story.proxyOutage)
 				s.members = story.members
+
 				return func(r *result) error {
 					if r.slowest > story.lasts+resumeTime || len(r.findings) > 0 {
 						return fmt.Errorf("the slowest page took %v; want at most %v beyond the outage, and no finding", r.slowest, resumeTime)
@@ -39,18 +40,20 @@ func TestAnOutageOfAllProxiesCostsOnlyItsOwnTime(t *testing.T) {
 	}
 }
 
-// The pages of the other destination come between those of a site that works.
+// The requests for the forbidden destination are mixed with those for a site that works.
 func TestADestinationThatTheProxiesForbidFailsAtOnce(t *testing.T) {
 	for _, forbiddenAddress := range []string{"www." + mainHost + ":80", mainHost + ":8443"} {
 		t.Run(forbiddenAddress, func(t *testing.T) {
 			simulate(t, func(s *setup) check {
 				*s = *newOutageCrawl(s.seed, proxyOutage{kind: offAllowList, lasts: time.Hour, only: forbiddenAddress})
+
 				s.personalize = func(_ int, req *message.Request) {
 					if strings.HasSuffix(req.Path, "9") {
 						req.Address = forbiddenAddress
 						req.Host, _, _ = strings.Cut(forbiddenAddress, ":")
 					}
 				}
+
 				return func(r *result) error {
 					if r.slowest > 3*time.Second {
 						return fmt.Errorf("the slowest request took %v", r.slowest)

@@ -11,8 +11,8 @@ import (
 // resumeTime bounds how long after the end of an outage a request may still be held up by it.
 const resumeTime = 10 * time.Second
 
-// newOutageCrawl has eight clients without retries, which wait as long as under epx run. The site
-// serves every request.
+// newOutageCrawl returns a crawl with eight clients without retries, which wait as long as under
+// epx run. The site serves every request.
 func newOutageCrawl(seed int, o proxyOutage) *setup {
 	s := newSetup(seed)
 	s.outage = &o

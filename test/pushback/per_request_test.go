@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// withUnblocker adds a vendor with a price per request, to which the site responds as rules says. It returns the count of those requests.
-// The site refuses every other exit.
+// withUnblocker adds a vendor with a price per request. The site responds to the vendor's requests as
+// rules says, and refuses every other exit. The result points to the number of the vendor's requests.
 func withUnblocker(s *setup, members int, rules model) (billed *int) {
 	billed = new(int)
 	s.members = members
@@ -39,6 +39,7 @@ func TestPerRequest_PagesWithRandomDelaysCostOneRequestEach(t *testing.T) {
 					}
 					return seconds(3 * s.random.ExpFloat64())
 				}
+
 				return func(r *result) error {
 					if r.delivered != 200 || *billed != 200 {
 						return fmt.Errorf("the vendor has billed %d requests", *billed)
@@ -60,6 +61,7 @@ func TestPerRequest_AURLThatNeverWorksCostsAtMostTwoRequestsAndNoOtherPage(t *te
 				s.sessions = s.seed%2 == 1
 				s.hopeless = map[int]bool{17: true}
 				billed := withUnblocker(s, 4, when(func(v *visit) bool { return strings.HasSuffix(v.url, "/17") }, failure))
+
 				return func(r *result) error {
 					if r.delivered != s.pages-1 || *billed > s.pages+1 {
 						return fmt.Errorf("the vendor has billed %d requests", *billed)

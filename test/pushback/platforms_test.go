@@ -24,7 +24,8 @@ var orders = map[string]func(page, pages int) (shop int){
 	"in turn":      func(page, _ int) int { return page % shops },
 }
 
-// newPlatform returns a crawl of shops whose pages alone have the field.
+// newPlatform returns a crawl of the shops of one platform. Only their pages have the header field,
+// and their rejections do not.
 func newPlatform(seed int, field message.Field, order func(page, pages int) int) *setup {
 	s := newSetup(seed)
 	s.listed = true
@@ -42,7 +43,7 @@ func newPlatform(seed int, field message.Field, order func(page, pages int) int)
 	return s
 }
 
-// blockFor rejects an address for a time once it has had so many pages within that time.
+// blockFor rejects an address for the time block once it has had that many pages within the same time.
 func blockFor(pages int, block time.Duration, r *rejection) model {
 	over, until := window(pages, block, false, r), map[string]time.Time{}
 	return func(v *visit) *rejection {
@@ -82,6 +83,7 @@ func TestPlatforms_AsManyPagesArriveAsFromOneHostWithThatLimit(t *testing.T) {
 				return crawlWithGateway(t, *s)
 			}
 			many, one := crawl(orders[c.order]), crawl(func(int, int) int { return 0 })
+
 			t.Logf("%v; one host: %v", many, one)
 			if many.delivered < many.pages*98/100 || many.took > 2*one.took+time.Minute {
 				t.Errorf("%v %v; one host: %v", many, many.failures, one)
@@ -107,6 +109,7 @@ func TestPlatforms_OneHostThatForgesTheFieldPausesNoOther(t *testing.T) {
 				return shop(page)
 			}
 			s.model = when(func(v *visit) bool { return v.host == "shop-forger.test" && v.page() > 20 }, r)
+
 			if lost, took := besideEachOther(t, s, time.Second, 300, func(*world) {}); lost > 0 || took > 3*time.Second {
 				t.Errorf("the other shops have lost %d pages, and have taken %v", lost, took)
 			}
@@ -120,6 +123,7 @@ func TestPlatforms_HopelessHostsAmongTheShopsStayCheap(t *testing.T) {
 			s := newPlatform(0, shopifysField, orders["shop by shop"])
 			s.members = 10
 			s.model = when(func(v *visit) bool { return strings.HasSuffix(v.host, "7.test") }, r)
+
 			got := crawlWithGateway(t, *s)
 			const hopeless = 4 * shops / 10
 			if err := (bounds{lost: hopeless, rejected: hopeless * 8}).check(got); err != nil || got.slowest > 10*time.Second {
@@ -132,7 +136,8 @@ func TestPlatforms_HopelessHostsAmongTheShopsStayCheap(t *testing.T) {
 	}
 }
 
-// Such a host cannot be told from a shop while the platform rejects most requests, so it waits with the platform.
+// While the platform rejects most requests, a hopeless host looks like one of its shops, so its
+// requests are paced with those of the platform.
 func TestPlatforms_AHopelessHostIsAskedRarelyWhileThePlatformIsAtItsLimit(t *testing.T) {
 	const hopelessEvery, mostInTenSeconds = 20, 8
 	s := newPlatform(0, shopifysField, func(page, _ int) int { return page })
@@ -140,6 +145,7 @@ func TestPlatforms_AHopelessHostIsAskedRarelyWhileThePlatformIsAtItsLimit(t *tes
 	s.clients = 32
 	s.pages = 25 * hopelessEvery
 	s.otherHostEvery = 9
+
 	limit, first, early := window(20, 10*time.Second, false, status(429)), map[string]time.Time{}, map[string]int{}
 	s.model = func(v *visit) *rejection {
 		var shop int
@@ -155,6 +161,7 @@ func TestPlatforms_AHopelessHostIsAskedRarelyWhileThePlatformIsAtItsLimit(t *tes
 		}
 		return status(429)
 	}
+
 	got := crawlWithGateway(t, *s)
 	most := slices.Max(slices.Collect(maps.Values(early)))
 	t.Logf("%v; one host has got %d requests in ten seconds", got, most)
@@ -179,6 +186,7 @@ func TestPlatforms_AHopelessHostWithManyURLsDoesNotHoldEveryClient(t *testing.T)
 		}
 		return crawlWithGateway(t, *s)
 	}
+
 	got, without := crawl("shop-13.test"), crawl("")
 	t.Logf("%v; without that host: %v", got, without)
 	if got.delivered < (got.pages-10)*98/100 || got.took > 2*without.took {
@@ -194,6 +202,7 @@ func TestPlatforms_AnotherFieldIsSuggestedAndWorksInASite(t *testing.T) {
 				s.model = blockFor(30, 30*time.Second, status(429))
 				return s
 			}
+
 			var suggested string
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, *newCrawl())
@@ -201,6 +210,7 @@ func TestPlatforms_AnotherFieldIsSuggestedAndWorksInASite(t *testing.T) {
 				w.crawl()
 				suggested = w.suggestedHeader()
 			})
+
 			field, text, _ := strings.Cut(suggested, ":")
 			s := newCrawl()
 			s.site = &site.Spec{Namespace: "ns", Name: "acme", HostsWithHeader: &site.HeaderMatch{Name: field, Contains: text}}

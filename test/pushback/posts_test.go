@@ -56,6 +56,7 @@ func TestABanOfOtherPostsReplacesTheExitsAndRepeatsNothing(t *testing.T) {
 					arrived[v.page()] = true
 					return nil
 				}, s.model)
+
 				return func(r *result) error {
 					if twice {
 						return errors.New("a POST has reached the site twice")
@@ -77,7 +78,8 @@ func TestPostsBuyNothingForALimitOrAForbiddenQuery(t *testing.T) {
 	cases{
 		"a bucket with 403": func(s *setup) bounds {
 			b := limits["a bucket with 403"](s)
-			b.rejected += b.rejected / 2 // the front page proves less than a known page, so the limit is recognized later
+			// The front page shows less than a known page, so the limit is recognized later.
+			b.rejected += b.rejected / 2
 			return b
 		},
 		"a window with 403": limits["a window with 403"],

@@ -26,12 +26,15 @@ func keyOfParity(field string) personalization {
 
 func hasFirstKey(v *visit) bool { return strings.HasSuffix(v.key, "0") }
 
-// besideEachOther lets the even clients crawl until the odd ones are done, which begin after delay and fetch so many pages. It returns
-// what those have lost, and how long they have taken. look is called before the even clients stop.
+// besideEachOther runs two groups of clients at the same time. The clients with odd numbers begin
+// after delay, and fetch the given number of pages. Those with even numbers crawl from the start
+// until the others are done. It returns how many pages the odd clients have lost, and how long they
+// have taken. It calls look before the even clients stop.
 func besideEachOther(t *testing.T, s *setup, delay time.Duration, pages int, look func(*world)) (lost int, took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
+
 		var even, odd sync.WaitGroup
 		var failed atomic.Int32
 		var isOver atomic.Bool
@@ -43,6 +46,7 @@ func besideEachOther(t *testing.T, s *setup, delay time.Duration, pages int, loo
 				}
 			})
 		}
+
 		sleep(w.Context(), delay)
 		for client := 1; client < s.clients; client += 2 {
 			odd.Go(func() {
@@ -53,12 +57,14 @@ func besideEachOther(t *testing.T, s *setup, delay time.Duration, pages int, loo
 				}
 			})
 		}
+
 		odd.Wait()
 		lost, took = int(failed.Load()), time.Since(w.began)-delay
-		sleep(w.Context(), time.Second) // for the next report
+		sleep(w.Context(), time.Second) // Wait for the next report.
 		look(w)
 		isOver.Store(true)
 		even.Wait()
+
 		if len(w.result.purchases) > 0 {
 			t.Errorf("the pool has bought %d exits", len(w.result.purchases))
 		}
@@ -102,6 +108,7 @@ func TestPrincipals_URLsThatAlwaysFailCostNoOtherItsTries(t *testing.T) {
 		needsThirdTry := v.page()%20 == 1 && tries[v.url] < 3
 		return v.page()%6 == 0 || needsThirdTry
 	}, status(http.StatusInternalServerError))
+
 	if lost, _ := besideEachOther(t, s, 20*time.Second, 60, func(*world) {}); lost > 0 {
 		t.Errorf("the other principal has lost %d of 60 pages", lost)
 	}
@@ -120,6 +127,7 @@ func TestPrincipals_OnlyTheOneThatHasAskedForASectionSeesIt(t *testing.T) {
 		}
 		return nil
 	}
+
 	lost, _ := besideEachOther(t, s, 0, 200, func(w *world) {
 		var seen [2]string
 		var findings [2]int
@@ -150,6 +158,7 @@ func TestPrincipals_AHundredDoNotMultiplyTheRejectionsOfALimitPerAddress(t *test
 			s.model = perKey(address, 50, 30*time.Second, status(429), announces)
 			return crawlWithGateway(t, *s)
 		}
+
 		one, hundred := crawl(1), crawl(100)
 		t.Log(one, hundred)
 		if hundred.delivered < one.delivered || hundred.rejected > 2*one.rejected {

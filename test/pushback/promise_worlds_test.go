@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// personalWorld is a generated site whose requests belong to somebody, so that few of them may be sent twice or become a control.
+// personalWorld is a generated site whose requests have cookies, keys or state, so that few of them
+// may be sent twice or be used as a control request.
 type personalWorld struct {
 	*traits
 	about []string
@@ -36,13 +37,15 @@ func (p *personalWorld) describe(format string, values ...any) {
 	p.about = append(p.about, fmt.Sprintf(format, values...))
 }
 
-// generatePersonal draws what keeps a page from being a control. Every page that the site does not forbid can still be had.
+// generatePersonal draws the traits that keep a page from being used as a control request. Every
+// page that the site does not forbid can still be fetched.
 func generatePersonal(seed int) *personalWorld {
 	p := &personalWorld{traits: generate(seed)}
 	random := rand.New(rand.NewPCG(uint64(seed), 6))
 	p.shorten(300)
 	p.drawDefence(random)
 	p.drawURLs(random)
+
 	if frontPage := pick(random, nil, fromCache, status(http.StatusForbidden), toHomePage); frontPage != nil {
 		p.model = either(when(isFrontPage, frontPage), p.model)
 		p.frontPage = frontPage
@@ -54,11 +57,12 @@ func generatePersonal(seed int) *personalWorld {
 	return p
 }
 
-// drawDefence replaces some limiters by bans, or by nothing at all.
+// drawDefence replaces the limiter of some worlds with bans, or with no defence at all.
 func (p *personalWorld) drawDefence(random *rand.Rand) {
 	kind := random.IntN(10)
 	p.listed = false
 	p.newExit = 20 * time.Second
+
 	if kind >= 4 {
 		var limited fleetWorld
 		limited.setup = p.setup
@@ -66,6 +70,7 @@ func (p *personalWorld) drawDefence(random *rand.Rand) {
 		p.mayBuy = limited.bought
 		return
 	}
+
 	p.key = byNothing
 	p.dead = nil
 	p.noise = 0
@@ -74,6 +79,7 @@ func (p *personalWorld) drawDefence(random *rand.Rand) {
 	if kind == 0 {
 		return
 	}
+
 	after := 40 + random.IntN(40)
 	p.pages = 2 * after * p.members
 	p.mayBuy = math.MaxInt // the tries for forbidden URLs use up the quota too
@@ -90,22 +96,26 @@ func (p *personalWorld) drawURLs(random *rand.Rand) {
 	sender := pick(random, []namedPersonalization{
 		{"no key", together()}, {"no key", together()}, {"a tracking cookie", trackingCookie}, {"a key in a field", keyInField}, {"a key in the URL", keyInURL},
 	}...)
+
 	if urls.name == "polling" || urls.name == "a cursor in the query" { // these URLs name no page
 		p.bad = nil
 	}
+
 	p.personalize = together(urls.change, sender.change)
 	p.sessions = random.IntN(5) == 0
 	p.names = append(p.names, urls.name, sender.name)
 	p.describe("%s; %s; sessions: %t", urls.name, sender.name, p.sessions)
 }
 
-// generateDemanding adds what a user can state, and traits under which pages are lost with or without a gateway. Only the auditor judges it.
+// generateDemanding adds settings that a user can state, and traits under which pages are lost with
+// or without a gateway. Only the auditor judges these worlds.
 func generateDemanding(seed int) *personalWorld {
 	p := generatePersonal(seed)
 	p.shorten(120)
 	p.watched = false
 	spec := &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}}
 	p.site = spec
+
 	for i, trait := range []struct {
 		name string
 		add  func(*rand.Rand)
@@ -137,6 +147,7 @@ func generateDemanding(seed int) *personalWorld {
 			p.describe("%s", trait.name)
 		}
 	}
+
 	p.crawlTime = 5 * time.Minute
 	return p
 }
@@ -159,7 +170,7 @@ func TestWorlds_PromisesHoldWhateverTheUserStates(t *testing.T) {
 
 func TestPromisesHoldInFixedWorlds(t *testing.T) { auditDemanding(t, 24) }
 
-// crawlPersonal has clients with that timeout and no retries.
+// crawlPersonal crawls the personal worlds with clients that have that timeout and no retries.
 func crawlPersonal(t *testing.T, timeout time.Duration) (all outcomes, lostPercent float64) {
 	all = inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) outcome {
 		p := generatePersonal(seed)
@@ -172,6 +183,7 @@ func crawlPersonal(t *testing.T, timeout time.Duration) (all outcomes, lostPerce
 		o.describe("whole", "seed %d, timeout %v: %.0f lost; bought needlessly: %t; %v %v; %v", seed, timeout, o.Lost, o.NeedlessPurchase, r, r.failures, p)
 		return o
 	})
+
 	lost := all.sum(func(o outcome) float64 { return o.Lost })
 	return all, 100 * lost / (lost + all.sum(func(o outcome) float64 { return o.Pages }))
 }

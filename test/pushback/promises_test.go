@@ -20,7 +20,8 @@ func shopWith(change func(*site.Spec)) *site.Spec {
 
 func withControlPath(spec *site.Spec) { spec.ControlPath = "/health" }
 
-// The auditor judges these crawls, as it does all others. They add only that the clients get their data.
+// The auditor judges these crawls, as it does all others. The test itself checks only that the
+// clients get their data.
 func TestPromises(t *testing.T) {
 	for name, prepare := range map[string]func(s *setup) (lost int){
 		"a slow batch of a cursor is not skipped": func(s *setup) int {
@@ -125,7 +126,8 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// steadyExits neither fail nor differ. Unlike the exits of other worlds, they carry the content of pages.
+// steadyExits returns exits that never fail and all have the same speed. Unlike the exits of other
+// worlds, they carry the content of pages.
 func steadyExits() *flakyExits {
 	return &flakyExits{Profile: flakyproxy.Profile{Name: "steady", RoundTripMillis: flakyproxy.LogNormal{Median: 20}}}
 }

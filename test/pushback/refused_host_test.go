@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// newCrawlOfTwoHosts asks for 240 pages of the main host and as many of other.test, in turns.
+// newCrawlOfTwoHosts returns a crawl that alternates between 240 pages of the main host and as many
+// of other.test.
 func newCrawlOfTwoHosts(seed int, o proxyOutage) *setup {
 	s := newOutageCrawl(seed, o)
 	s.pages = 480

@@ -32,7 +32,8 @@ func (w *world) gatewayFor(client int) *gateway.Gateway {
 	return w.replica[turn%w.gateways]
 }
 
-// withReplicas spreads all requests but those of a login round-robin.
+// withReplicas sets the number of gateways. The requests are spread round-robin, unless they share
+// a login.
 func (f *fleetWorld) withReplicas(gateways int) *fleetWorld {
 	f.gateways = gateways
 	f.balancing = roundRobin
@@ -55,7 +56,8 @@ func crawlFleetWith(t *testing.T, seed, gateways int) *result {
 	return crawlWithGateway(t, f.setup)
 }
 
-// The bounds are on the totals, because two schedules of one gateway also differ by a page or by several exits in single worlds.
+// The bounds are on the totals, because two schedules of one gateway also differ by a page or by
+// several exits in single worlds.
 func TestWorlds_ReplicasAreAsGoodAsOneGateway(t *testing.T) {
 	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) outcome {
 		f := generateFleet(seed)
@@ -66,6 +68,7 @@ func TestWorlds_ReplicasAreAsGoodAsOneGateway(t *testing.T) {
 		o.describe("as good", "seed %d: %v %v; with one gateway: %v; sessions: %t, vendor: %t; %s", seed, six, six.failures, one, f.sessions, f.vendor, f.about)
 		return o
 	})
+
 	all.noteSpending("replicas_worlds")
 	extraLost := all.sum(func(o outcome) float64 { return o.Lost - o.Peer.Lost })
 	wanted := all.sum(func(o outcome) float64 { return o.Pages + o.Lost })

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// leaderChange passes the requests for turns to the next operator from some time on.
+// leaderChange sends the gateways' pacing requests to the operator next after the time at. All
+// other requests go to first.
 type leaderChange struct {
 	first, next http.RoundTripper
 	at          time.Time
@@ -25,7 +26,8 @@ func (l leaderChange) RoundTrip(req *http.Request) (*http.Response, error) {
 	return l.first.RoundTrip(req)
 }
 
-// A gateway without the rate sends its whole queue at once. Rejections cannot show that, because a learned rate also keeps rising into the limit.
+// A gateway that has lost the rate would send its whole queue at once. The number of rejections
+// cannot show that, because a learned rate also keeps rising until it exceeds the limit.
 func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		const change, settled = time.Minute, 10 * time.Second
@@ -34,6 +36,7 @@ func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 		s.clients = 32
 		s.pages = 700
 		s.newLeaderAfter = change
+
 		var began time.Time
 		asked, atOnce, byMoment := 0, 0, map[time.Duration]int{}
 		limit := bucket(2, 2, status(http.StatusTooManyRequests))
@@ -46,6 +49,7 @@ func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 			}
 			return limit(v)
 		}
+
 		return func(r *result) error {
 			if r.delivered < r.pages || asked < 40 || atOnce > mostAtOnce {
 				return fmt.Errorf("%d of the %d requests after the change came at once, want at most %d of 40 or more", atOnce, asked, mostAtOnce)
@@ -55,7 +59,8 @@ func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 	})
 }
 
-// Without a page that can be a control, the successor is used up before the other exits are tested, so the next purchase is a trial too.
+// No page can be used as a control request here. The first replacement is therefore banned before
+// the other exits are tested, so the next purchase is a trial too.
 func TestReplicas_ATrialThatHasHelpedDelaysNoFurtherOne(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.sessions = true
@@ -64,6 +69,7 @@ func TestReplicas_ATrialThatHasHelpedDelaysNoFurtherOne(t *testing.T) {
 		s.roundTrip = 150 * time.Millisecond
 		s.newExit = 20 * time.Second
 		s.personalize = keyInURL
+
 		ban := quota(56, status(http.StatusForbidden))
 		s.model = func(v *visit) *rejection {
 			if !strings.HasPrefix(v.url, "/page/") {
@@ -71,6 +77,7 @@ func TestReplicas_ATrialThatHasHelpedDelaysNoFurtherOne(t *testing.T) {
 			}
 			return ban(v)
 		}
+
 		return func(r *result) error {
 			if r.delivered < r.pages {
 				return errors.New("want every page")
@@ -80,7 +87,7 @@ func TestReplicas_ATrialThatHasHelpedDelaysNoFurtherOne(t *testing.T) {
 	})
 }
 
-// Each replica meets the exit only every few seconds, and can find it at its limit every time.
+// Each replica uses the exit only every few seconds, and can find it at its limit every time.
 func TestReplicas_NoneBansAnExitThatTheOthersAreUsing(t *testing.T) {
 	const limitThatClosesConnections = 900006
 	if r := crawlFleetWith(t, limitThatClosesConnections, mostReplicas); len(r.purchases) > 0 {

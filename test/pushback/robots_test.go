@@ -14,6 +14,7 @@ func TestACrawlDelayHoldsAcrossGatewaysAlsoWhileExitsAreBanned(t *testing.T) {
 		s.gateways = 2
 		s.pages = 100
 		patient(s)
+
 		var last time.Time
 		closest, disallowed := time.Hour, 0
 		s.model = either(func(v *visit) *rejection {
@@ -24,8 +25,9 @@ func TestACrawlDelayHoldsAcrossGatewaysAlsoWhileExitsAreBanned(t *testing.T) {
 			}
 			return nil
 		}, quota(15, challenge))
+
 		return func(r *result) error {
-			const rounding = time.Millisecond // of the turns in the operator's messages
+			const rounding = time.Millisecond // The operator's messages have times in milliseconds.
 			if closest < 2*time.Second-rounding || disallowed > 0 || r.delivered != 90 {
 				return fmt.Errorf("two requests were %v apart, and %d were disallowed", closest, disallowed)
 			}
@@ -63,6 +65,7 @@ func TestABanThatHidesTheRobotsFileLetsOnlyOneRequestPastTheRules(t *testing.T) 
 	simulate(t, func(s *setup) check {
 		s.robots = "User-agent: *\nDisallow: /\n"
 		patient(s)
+
 		var first time.Time
 		ban := func(v *visit) *rejection {
 			first = cmp.Or(first, v.now)
@@ -71,17 +74,20 @@ func TestABanThatHidesTheRobotsFileLetsOnlyOneRequestPastTheRules(t *testing.T) 
 			}
 			return nil
 		}
+
 		read, late := false, 0
 		s.robotsModel = func(v *visit) *rejection {
 			read = read || ban(v) == nil
 			return ban(v)
 		}
+
 		s.model = func(v *visit) *rejection {
 			if read && v.page() >= 0 {
 				late++
 			}
 			return ban(v)
 		}
+
 		return func(r *result) error {
 			if !read || late > 0 || r.delivered > 1 {
 				return fmt.Errorf("the rules were read: %v, and %d pages were asked for afterwards", read, late)
@@ -111,10 +117,12 @@ func TestABriefFailureOfTheRobotsFileLosesNoPage(t *testing.T) {
 					}
 					return nil
 				}
+
 				s.model = always(nil)
 				if c.wholeSite {
 					s.model = s.robotsModel
 				}
+
 				return func(r *result) error {
 					if r.delivered != 180 || r.failures["403 robots_disallowed"] != 20 || r.slowest > 3*c.outage {
 						return fmt.Errorf("the failures are %v, and the slowest page took %v", r.failures, r.slowest)
@@ -129,7 +137,7 @@ func TestABriefFailureOfTheRobotsFileLosesNoPage(t *testing.T) {
 func TestALastingFailureOfTheRobotsFileGetsAResponseThatCrawlersRetry(t *testing.T) {
 	for name, c := range map[string]struct {
 		file, pages *rejection
-		// The whole crawl, which has three requests for each client, takes from least to most.
+		// The whole crawl has three requests for each client. Its time must be between least and most.
 		least, most time.Duration
 	}{
 		"requests wait for a host that responds": {file: status(500), least: 90 * time.Second, most: 2 * time.Minute},
@@ -141,6 +149,7 @@ func TestALastingFailureOfTheRobotsFileGetsAResponseThatCrawlersRetry(t *testing
 				s.robotsModel = always(c.file)
 				s.model = always(c.pages)
 				s.pages = 3 * s.clients
+
 				return func(r *result) error {
 					if r.failures["503 robots_unavailable"] != r.pages || r.took < c.least || r.took > c.most || len(r.purchases) > 0 {
 						return fmt.Errorf("the failures are %v", r.failures)

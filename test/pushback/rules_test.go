@@ -26,7 +26,8 @@ func among(n int, m model) model {
 	}
 }
 
-// perKey accepts n requests of each key in a period. With announce, it says for how long it rejects the others.
+// perKey accepts n requests of each key in a period. With announce, it adds a Retry-After to its
+// rejections.
 func perKey(key func(*visit) string, n int, period time.Duration, r *rejection, announce bool) model {
 	l := limiter.FixedWindow(float64(n)/period.Seconds(), period.Seconds(), 0)
 	return func(v *visit) *rejection {
@@ -53,7 +54,8 @@ func listOfTwenty(s *setup) {
 	s.pages = 1000
 }
 
-// fullSpeed allows a quarter more than the clients need without any rejection, and ten seconds to find out what the site does.
+// fullSpeed returns the time that an unhindered crawl may take. That is a quarter more than the
+// clients need without any rejection, plus ten seconds for the gateway to learn what the site does.
 func (s *setup) fullSpeed() time.Duration {
 	return time.Duration(s.pages/s.clients)*(s.roundTrip+s.pageTime)*5/4 + 10*time.Second
 }
@@ -160,6 +162,7 @@ func TestOutagesThatComeAtAnyRateLeaveNoRate(t *testing.T) {
 				began = cmp.Or(began, v.now)
 				return v.now.Sub(began)%(up+down) > up
 			}, r)
+
 			whileUp := seconds(s.fullSpeed().Seconds() * (up + down).Seconds() / up.Seconds())
 			return bounds{rejected: s.pages / 2, took: whileUp*3/2 + 30*time.Second}
 		}
@@ -181,8 +184,9 @@ func TestAURLThatIsAlwaysLimitedIsGivenBack(t *testing.T) {
 	cases{"429": with(status(429)), "429 with an end": with(status(429).with("Retry-After", "1"))}.run(t, listOfTwenty)
 }
 
-// The control request after each such URL meets the limit, which must not excuse the URL. A crawl has 160 to 300 rejections, depending on
-// how many of these URLs meet an attempt at a higher rate. It has over 600 if they are excused.
+// The control request after each forbidden URL is rejected by the limit. The gateway must not conclude
+// from that that the URL may work. A crawl has 160 to 300 rejections, depending on how many of these
+// URLs coincide with an attempt at a higher rate. With that wrong conclusion, it has over 600.
 func TestForbiddenURLsUnderATightLimitAreGivenBack(t *testing.T) {
 	cases{"403": func(s *setup) bounds {
 		s.listed = true
@@ -292,6 +296,7 @@ func TestAStatedEndIsTakenAtItsWord(t *testing.T) {
 					}
 					return r
 				}
+
 				return func(r *result) error {
 					if early > 3 {
 						return fmt.Errorf("%d requests have tested the end, want one in five minutes", early)
@@ -304,7 +309,8 @@ func TestAStatedEndIsTakenAtItsWord(t *testing.T) {
 	}
 }
 
-// After each end, other exits use up what the site allows, so that the end seems false to most exits.
+// After each stated end, other exits use up what the site allows, so that the end seems false for
+// most exits.
 func TestATrueEndOfALimitOnAllExitsTogetherBuysNothing(t *testing.T) {
 	for _, code := range []int{403, 429} {
 		t.Run(fmt.Sprint(code), func(t *testing.T) {
@@ -312,6 +318,7 @@ func TestATrueEndOfALimitOnAllExitsTogetherBuysNothing(t *testing.T) {
 				patient(s)
 				s.members = 50
 				s.pages = 40
+
 				limit := limiter.FixedWindow(2, 1, 10)
 				s.model = func(v *visit) *rejection {
 					if left := limit.Take("", 0, v.now); left > 0 {
@@ -319,6 +326,7 @@ func TestATrueEndOfALimitOnAllExitsTogetherBuysNothing(t *testing.T) {
 					}
 					return nil
 				}
+
 				return func(r *result) error {
 					if len(r.purchases) > 0 || r.delivered < r.pages {
 						return errors.New("want every page, and no purchase")

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// make bench-worlds sets these flags. A comparison starts the simulation of another commit as crawlInProcess does,
-// so the flags that it passes and the fields of totals must keep their meaning.
+// make bench-worlds sets these flags. A comparison starts the simulation of another commit in the same
+// way as crawlInProcess, so the flags that it passes and the fields of totals must keep their meaning.
 var (
 	firstSeed   = flag.Int("seed", 0, "the seed of the first generated world")
 	worlds      = flag.Int("worlds", 0, "how many worlds the largest families have")
@@ -31,7 +31,8 @@ var (
 // sites combine many traits, so 30 worlds have too few with each to show that one has got slower.
 var gatewayWorlds = flag.Int("gateway-worlds", 0, "how many worlds the family TheGateway has, if that differs from -worlds")
 
-// totals are what a comparison adds up. Lost is 0 in the families in which not every page can be had.
+// totals are the figures that a comparison adds up. Lost is 0 in the families in which not every
+// page can be fetched.
 type totals struct {
 	Pages, Lost, Rejections, Purchases, FalseFindings, Seconds float64
 	// Percent is the share of the pages that the site's limit allows. It is 0 for a crawl that ends
@@ -46,14 +47,15 @@ type totals struct {
 	Digest string
 }
 
-// outcome is what the crawls of one world have come to.
+// outcome is the result of the crawls of one world.
 type outcome struct {
 	totals
 	Traits traitNames
 	// Peer has the totals of the crawl that the family compares with, such as the retry loop's.
 	Peer   totals
 	Advice adviceVerdict
-	// FallsShort is decided by the family. NeedlessPurchase and NeedlessVendorPage apply to a world with a pool.
+	// FallsShort is decided by the family. NeedlessPurchase and NeedlessVendorPage apply to a world
+	// with a pool.
 	FallsShort, NeedlessPurchase, NeedlessVendorPage bool
 	// Decisions is empty in older commits.
 	Decisions decisions
@@ -61,7 +63,8 @@ type outcome struct {
 	Lines []string
 }
 
-// totals counts the time until the last page, unless one of the wanted pages is missing.
+// totals returns the figures of r. Its time is that until the last page, or that of the whole crawl
+// if one of the wanted pages is missing.
 func (r *result) totals(wanted int) totals {
 	lost, took := max(wanted-r.delivered, 0), r.took
 	if lost == 0 && wanted > 0 {
@@ -73,7 +76,7 @@ func (r *result) totals(wanted int) totals {
 	}
 }
 
-// outcome has the totals of r. Its traits are those of the crawl and of the site.
+// outcome returns the totals of r, with the traits of the crawl and of the site.
 func (r *result) outcome(wanted int, site traitNames) outcome {
 	return outcome{totals: r.totals(wanted), Traits: append(r.crawlTraits(), site...)}
 }
@@ -81,7 +84,8 @@ func (r *result) outcome(wanted int, site traitNames) outcome {
 // printsEveryWorld reports whether the worlds that do not fall short are printed too.
 func printsEveryWorld() bool { return *everyLine || *worlds == 1 }
 
-// describe keeps the line about a world if that falls short, or if every world is printed.
+// describe adds a line about the world if it falls short, or if every world is printed. In the
+// second case, the line begins with otherwise.
 func (o *outcome) describe(otherwise, format string, values ...any) {
 	if o.FallsShort {
 		o.Lines = append(o.Lines, "falls short: "+fmt.Sprintf(format, values...))
@@ -99,10 +103,12 @@ func TestMain(m *testing.M) {
 		fmt.Println("FAIL:", err)
 		os.Exit(2)
 	}
+
 	code := m.Run()
 	if *outcomeFile == "" && len(traced.lines) > 0 { // an ordinary test was run with -args -trace
 		fmt.Println(strings.Join(traced.lines, "\n"))
 	}
+
 	if err := afterAllFamilies(); err != nil {
 		fmt.Println("FAIL:", err)
 		code = 1
@@ -133,16 +139,20 @@ func afterAllFamilies() error {
 	case *baseProgram != "":
 		return compared.report(os.Stdout)
 	}
+
 	decidedInAllWorlds.printCounts(os.Stdout)
 	return checkNeedlessSpending()
 }
 
-// inEveryWorld returns the outcomes of so many seeds, in their order. In make bench-worlds, each world has a process of its own, which runs
-// the same test and ends here. A comparison also ends the test here, because the bounds do not apply to it.
+// inEveryWorld returns the outcomes of count seeds, in their order. In make bench-worlds, each
+// world has a process of its own. That process runs the same test, and this function ends the test
+// there once it has written the outcome. It also ends the test in a comparison, because the bounds
+// do not apply to that.
 func inEveryWorld(t *testing.T, count int, crawl func(t *testing.T, seed int) outcome) outcomes {
 	if count <= 0 {
 		t.Skip("runs in make bench-worlds")
 	}
+
 	familiesRun++
 	switch {
 	case *outcomeFile != "":
@@ -156,6 +166,7 @@ func inEveryWorld(t *testing.T, count int, crawl func(t *testing.T, seed int) ou
 			return crawlInProcess(t, process{os.Args[0], *schedule}, seed, filepath.Join(t.TempDir(), "outcome"))
 		}
 	}
+
 	all := forEachSeed(t, count, crawl)
 	for _, o := range all {
 		decidedInAllWorlds.addAll(o.Decisions)
@@ -166,7 +177,7 @@ func inEveryWorld(t *testing.T, count int, crawl func(t *testing.T, seed int) ou
 	return all
 }
 
-// forEachSeed calls run side by side, in a subtest for each seed.
+// forEachSeed calls run concurrently, in a subtest for each seed.
 func forEachSeed[T any](t *testing.T, count int, run func(t *testing.T, seed int) T) []T {
 	results, slots := make([]T, count), make(chan struct{}, runtime.GOMAXPROCS(0))
 	var running sync.WaitGroup
@@ -184,9 +195,11 @@ func forEachSeed[T any](t *testing.T, count int, run func(t *testing.T, seed int
 func writeOutcome(t *testing.T, crawl func(t *testing.T, seed int) outcome) {
 	cryptotest.SetGlobalRandom(t, uint64(*firstSeed))
 	decided = newDecisionLog()
+
 	o := crawl(t, *firstSeed)
 	o.Decisions = decided.counts
 	o.Lines = append(traced.lines, o.Lines...)
+
 	encoded, err := json.Marshal(o)
 	if err == nil {
 		err = os.WriteFile(*outcomeFile, encoded, 0o600)
@@ -196,7 +209,7 @@ func writeOutcome(t *testing.T, crawl func(t *testing.T, seed int) outcome) {
 	}
 }
 
-// process is a built simulation with a seed for its schedule.
+// process is a compiled test program of the simulation, with a seed for its schedule.
 type process struct {
 	program  string
 	schedule int
@@ -205,21 +218,26 @@ type process struct {
 // familyOf returns the name of the test that has started the subtest of a seed.
 func familyOf(t *testing.T) string { return t.Name()[:strings.LastIndex(t.Name(), "/")] }
 
-// crawlInProcess also returns the outcome of a world that has failed its audit, so that a long run still prints its figures. It leaves
-// the outcome in file only if the world has passed.
+// crawlInProcess crawls one world in a new process. It also returns the outcome of a world that has
+// failed its audit, so that a long run still prints its figures. It leaves the outcome in file only
+// if the world has passed.
 func crawlInProcess(t *testing.T, p process, seed int, file string) outcome {
 	cmd := exec.CommandContext(t.Context(), p.program, "-test.run=^"+strings.ReplaceAll(familyOf(t), "/", "$/^")+"$", "-outcome="+file+".new",
 		fmt.Sprint("-seed=", seed), "-worlds=2", fmt.Sprint("-all=", printsEveryWorld()), fmt.Sprint("-trace=", *tracing))
-	// The runtime of hack/worlds reads the seed. One thread and no collection at a real time keep the order of the goroutines the same.
+	// The runtime of hack/worlds reads the seed. The order of the goroutines stays the same only
+	// with one thread, and without garbage collections that are triggered in real time.
 	cmd.Env = []string{fmt.Sprint("SIMULATION_SCHEDULE=", p.schedule, "/", seed), "GOMAXPROCS=1", "GOGC=off"}
+
 	printed, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Errorf("%v:\n%s", err, printed)
 	}
+
 	o, err := readOutcome(file + ".new")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !t.Failed() {
 		if err := os.Rename(file+".new", file); err != nil {
 			t.Error(err)
@@ -236,7 +254,8 @@ func readOutcome(file string) (o outcome, err error) {
 	return o, err
 }
 
-// inBubble runs f in simulated time. In the process of one world, it collects garbage at fixed times, while nothing else can run.
+// inBubble runs f in simulated time. In the process of one world, it collects garbage at fixed
+// times, while nothing else can run.
 func inBubble(t *testing.T, f func(t *testing.T)) {
 	const interval = 20*time.Second + 1
 	synctest.Test(t, func(t *testing.T) {
@@ -267,7 +286,8 @@ func collectIfGrown() {
 	}
 }
 
-// crawlWithGateway also returns the result of a crawl that has failed its audit. The functions of prepare run before the first request.
+// crawlWithGateway runs a crawl through the gateways. It also returns the result of a crawl that
+// has failed its audit. The functions of prepare run before the first request.
 func crawlWithGateway(t *testing.T, s setup, prepare ...func(*world)) (r *result) {
 	t.Run("gateway", func(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
@@ -279,13 +299,15 @@ func crawlWithGateway(t *testing.T, s setup, prepare ...func(*world)) (r *result
 			r = w.crawl()
 		})
 	})
+
 	if r == nil {
 		t.FailNow()
 	}
 	return r
 }
 
-// crawlWithPeer needs its own copy of the site, because a limiter has state.
+// crawlWithPeer runs a crawl with the retry loop. s must be a separate copy of the site, because a
+// limiter has state.
 func crawlWithPeer(t *testing.T, s setup, wanted int) (r *result) {
 	inBubble(t, func(t *testing.T) { r = crawlWithLoop(t.Context(), &s, wanted) })
 	return r

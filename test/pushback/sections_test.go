@@ -36,14 +36,17 @@ func inSection(m model) model {
 
 const sideBySideTime = 5 * time.Minute
 
-// sideBySide has the pages of each part that have arrived within sideBySideTime.
+// sideBySide is the result of crawlSideBySide. limited and others count the pages of each part that
+// have arrived within sideBySideTime.
 type sideBySide struct{ limited, others, lost, bought, requests int }
 
-// crawlSideBySide gives each of the two parts half of the clients.
+// crawlSideBySide crawls the limited part of a site with half of the clients, and the rest of the
+// site with the other half.
 func crawlSideBySide(t *testing.T, s *setup) (got sideBySide) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
+
 		var delivered [2]atomic.Int32
 		var lost atomic.Int32
 		var clients sync.WaitGroup
@@ -56,10 +59,10 @@ func crawlSideBySide(t *testing.T, s *setup) (got sideBySide) {
 					} else if time.Since(w.began) < sideBySideTime {
 						delivered[page%2].Add(1)
 					}
-
 				}
 			})
 		}
+
 		clients.Wait()
 		w.pages = 0
 		r := w.crawl()
@@ -81,7 +84,7 @@ func TestALimitOnASectionSlowsOnlyThatSection(t *testing.T) {
 		return func() model { return perKey(key, n, time.Minute, status(code), announce) }
 	}
 	bucketOf := func(code int) func() model { return func() model { return bucket(0.1, 3, status(code)) } }
-	const allowed = 5 * 24 // by each of these limits, in sideBySideTime
+	const allowed = 5 * 24 // pages, by each of these limits in sideBySideTime
 	withCookies := func(s *setup) { s.cookies = true }
 	for name, c := range map[string]struct {
 		limit  func() model
@@ -109,6 +112,7 @@ func TestALimitOnASectionSlowsOnlyThatSection(t *testing.T) {
 			c.change(s)
 			s.model = inSection(c.limit())
 			fullSpeed := s.clients / 2 * int(sideBySideTime/s.pageTime)
+
 			got := crawlSideBySide(t, s)
 			t.Logf("%+v", got)
 			if got.lost+got.bought > 0 || got.limited < allowed*s.members/4*2/3 || got.others < fullSpeed*2/3 {
@@ -121,6 +125,7 @@ func TestALimitOnASectionSlowsOnlyThatSection(t *testing.T) {
 func TestASectionCountsAgainstTheStatedRateOfItsSite(t *testing.T) {
 	s := newSections()
 	s.site = &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}, RateLimit: site.RateLimit{Total: site.Rate{Count: 2, Seconds: 1}}}
+
 	var last time.Time
 	s.model = either(func(v *visit) *rejection {
 		if gap := v.now.Sub(last); gap < 490*time.Millisecond {
@@ -129,6 +134,7 @@ func TestASectionCountsAgainstTheStatedRateOfItsSite(t *testing.T) {
 		last = v.now
 		return nil
 	}, inSection(perKey(address, 6, time.Minute, status(429), true)))
+
 	if got := crawlSideBySide(t, s); got.others < 2*got.limited || got.lost > 0 {
 		t.Errorf("the section has not been separated: %+v", got)
 	}

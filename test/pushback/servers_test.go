@@ -15,18 +15,22 @@ import (
 
 // visit is a request as a server sees it.
 type visit struct {
-	// address is the exit, and url has the query. For a POST it is the body, which names the page.
+	// address is that of the exit. url is the path with its query. For a POST, url is the body,
+	// which names the page.
 	address, host, url string
 	method             string
 	now                time.Time
 	// cookie is empty for a request without one. key is its X-Api-Key, or else its User-Agent.
 	cookie, key string
-	// busy counts the pages that are being served to the address, allBusy those for everybody, and cookieBusy those for the cookie.
+	// These count the pages that are being served: busy for the address, allBusy for everybody, and
+	// cookieBusy for the cookie.
 	busy, allBusy, cookieBusy int
-	// batch and delay are set for a visit that is served. batch is 0 unless the page is that of a cursor.
+	// batch and delay are set for a visit that is served. batch is 0 unless the page is that of a
+	// cursor.
 	batch int
 	delay time.Duration
-	// cause says why a generated site has rejected the visit. It is only for the trace and the counts of decisions.
+	// cause says why a generated site has rejected the visit. It is only for the trace and the
+	// counts of decisions.
 	cause cause
 }
 
@@ -41,7 +45,8 @@ func (v *visit) path() string {
 	return path
 }
 
-// page returns the number in which the path ends, apart from the extension of an image. It is -1 if there is none.
+// page returns the number in which the path ends, apart from the extension of an image. It is -1 if
+// there is none.
 func (v *visit) page() int {
 	name := strings.TrimSuffix(v.path(), ".jpg")
 	n, err := strconv.Atoi(name[len(strings.TrimRight(name, "0123456789")):])
@@ -51,12 +56,14 @@ func (v *visit) page() int {
 	return n
 }
 
-// rejection is a response that is not the page. Without a status, it is what happens to the connection.
+// rejection is a response that is not the page. If it has no status, it describes what happens to
+// the connection.
 type rejection struct {
 	status int
 	fields []message.Field
 	delay  time.Duration
-	// refuses says that the proxy cannot connect, and drops that nothing comes back. Otherwise the connection is closed.
+	// refuses says that the proxy cannot connect, and drops that nothing comes back. Otherwise the
+	// connection is closed.
 	refuses, drops bool
 	// untrusted says that the site's certificate cannot be verified.
 	untrusted bool
@@ -71,7 +78,8 @@ var (
 // turnsAway reports whether the request has not got as far as the server.
 func (r *rejection) turnsAway() bool { return r.refuses || r.drops || r.untrusted }
 
-// isTrouble is false for the responses that a healthy site gives too.
+// isTrouble reports whether r shows a problem. It is false for the responses that a healthy site
+// gives too.
 func (r *rejection) isTrouble() bool {
 	return !slices.Contains([]int{http.StatusOK, http.StatusNotFound, http.StatusGone}, r.status)
 }
@@ -90,7 +98,7 @@ func (r *rejection) after(d time.Duration) *rejection {
 	return &changed
 }
 
-// model is a server. It returns nil to serve the page.
+// model decides how a server responds to a visit. It returns nil to serve the page.
 type model func(v *visit) *rejection
 
 // limited applies a limiter to each address.
@@ -138,22 +146,24 @@ func connections(n int, r *rejection) model { return limited(limiter.Concurrency
 
 func always(r *rejection) model { return func(*visit) *rejection { return r } }
 
-// quota bans an address for good after n requests.
+// quota bans an address permanently after n requests.
 func quota(n int, r *rejection) model {
 	return aBan.explains(limited(limiter.SlidingWindow(n, limiter.Forever), r))
 }
 
-// jail firewalls an address after so many rejections, as fail2ban does.
+// jail blocks an address in the firewall after that many rejections, as fail2ban does.
 func jail(strikes int, m model) model {
 	return banning(limiter.NewBan(strikes, limiter.Forever), refused, m)
 }
 
-// escalate refuses an address while it has had more than so many rejections in a period, as HAProxy can by http_err_rate.
+// escalate refuses an address while it has had more than that many rejections in a period, as
+// HAProxy can with http_err_rate.
 func escalate(errors int, period time.Duration, m model) model {
 	return banning(limiter.NewBan(errors+1, period), status(403), m)
 }
 
-// banning counts every rejection as a strike, including those of the ban.
+// banning responds with r to the addresses that ban has banned, and otherwise as m does. Every
+// rejection counts as a strike, including those of the ban.
 func banning(ban *limiter.Ban, r *rejection, m model) model {
 	judge := either(aBan.explains(when(func(v *visit) bool { return ban.Left(v.address, v.now) > 0 }, r)), m)
 	return func(v *visit) *rejection {
@@ -165,7 +175,7 @@ func banning(ban *limiter.Ban, r *rejection, m model) model {
 	}
 }
 
-// outage begins after 40 requests.
+// outage rejects every request for the time d, beginning after 40 requests.
 func outage(d time.Duration, r *rejection) model { return outageAfter(40, d, r) }
 
 func outageAfter(requests int, d time.Duration, r *rejection) model {

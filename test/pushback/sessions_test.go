@@ -39,6 +39,7 @@ func TestSessions_NewOnesPassOverSlowExitsButUseHalfOfAll(t *testing.T) {
 				s.members = 8
 				s.pages = 240
 				s.sessionPerPage = true
+
 				s.model = func(v *visit) *rejection {
 					var page int
 					if fmt.Sscanf(v.url, "/page/%d", &page); page >= warmUp && !strings.Contains(v.url, "?") {
@@ -52,6 +53,7 @@ func TestSessions_NewOnesPassOverSlowExitsButUseHalfOfAll(t *testing.T) {
 					}
 					return 0
 				}
+
 				return func(*result) error {
 					if len(used) != wantUsed {
 						return fmt.Errorf("the last sessions have used %v, want %d exits", used, wantUsed)
@@ -63,7 +65,8 @@ func TestSessions_NewOnesPassOverSlowExitsButUseHalfOfAll(t *testing.T) {
 	}
 }
 
-// The auditor checks that the next response tells of a move whose own response has come too late for its client.
+// The response that reports a move can arrive after its client has left. The auditor checks that
+// the next response then reports the move.
 func TestSessions_AreToldOfAMoveForARequestThatTheirClientHasGivenUp(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.sessions = true
@@ -72,12 +75,14 @@ func TestSessions_AreToldOfAMoveForARequestThatTheirClientHasGivenUp(t *testing.
 		s.pages = 60
 		s.timeout = 10 * time.Second
 		s.robots = "User-agent: *\nCrawl-delay: 1\n"
+
 		s.model = func(v *visit) *rejection {
 			if v.address < member(3) {
 				return status(http.StatusTooManyRequests)
 			}
 			return nil
 		}
+
 		return func(r *result) error {
 			if r.failures["timeout"] == 0 {
 				return errors.New("want some requests that their clients give up")
@@ -87,7 +92,8 @@ func TestSessions_AreToldOfAMoveForARequestThatTheirClientHasGivenUp(t *testing.
 	})
 }
 
-// All tries of a session's request use one exit. The control after them can get the bucket's next token, so that the URL seems to be the cause.
+// All tries of a session's request use one exit. The control request after them can get the
+// bucket's next token, so that the URL seems to be the cause.
 func TestSessions_LoseNoPageWhenTheyFirstEmptyASlowBucket(t *testing.T) {
 	for refill := time.Second; refill < 3*time.Second; refill += 50 * time.Millisecond {
 		t.Run(fmt.Sprint("a token every ", refill), func(t *testing.T) {
@@ -102,7 +108,8 @@ func TestSessions_LoseNoPageWhenTheyFirstEmptyASlowBucket(t *testing.T) {
 	}
 }
 
-// The limit is real when the URL first fails. After that, the session has no other request that could show that its exit works again.
+// The limit is real when the URL first fails. After that, the session has no other request that
+// could show that its exit works again.
 func TestSessions_AreNotKeptPausedByAURLThatAlwaysLooksLimited(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		unavailable := status(http.StatusServiceUnavailable)

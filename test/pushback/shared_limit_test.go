@@ -6,10 +6,12 @@ import (
 	"time"
 )
 
-// limitOnAll is a limit on a User-Agent with a bare 403, against which no new exit helps.
+// limitOnAll is a limit on a User-Agent that responds with a plain 403. A new exit does not help
+// against it.
 func limitOnAll() model { return inTotal(window(60, time.Minute, false, status(403))) }
 
-// HAProxy's counters decay steadily, so the first request of a new exit can be the only one that passes.
+// HAProxy's counters decay steadily, so the first request of a new exit can be the only one that
+// passes.
 func TestOnePageThroughANewExitBuysNothingUnderALimitOnAllExits(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		patient(s)
@@ -23,11 +25,12 @@ func TestOnePageThroughANewExitBuysNothingUnderALimitOnAllExits(t *testing.T) {
 			}
 			return limit(v)
 		}
+
 		return bounds{rejected: math.MaxInt, bought: 1}.check
 	})
 }
 
-// The limit first looks like the ban, which costs the pool its members once.
+// At first the limit looks like the ban, so the pool replaces each of its members once.
 func TestALimitOnAllExitsAfterABanDoesNotKeepBuyingExits(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		patient(s)
@@ -44,6 +47,7 @@ func TestALimitOnAllExitsAfterABanDoesNotKeepBuyingExits(t *testing.T) {
 			}
 			return limit(v)
 		}
+
 		const bans, trials = 1, 2
 		return bounds{rejected: math.MaxInt, bought: bans + s.members + trials}.check
 	})

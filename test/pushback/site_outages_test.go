@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// defaultWait is the wait of a client that states none.
+// defaultWait is how long the gateway may hold a request if its client states no wait.
 const defaultWait = 170 * time.Second
 
 // maintenance is an outage of the main host. Its times count from the crawl's first request.
@@ -57,7 +57,8 @@ func (m *maintenance) busiestMinute() (most int) {
 	return most
 }
 
-// resumedAfter returns the time from the end of the outage to the next page, or an hour if none follows.
+// resumedAfter returns the time from the end of the outage to the next page, or an hour if none
+// follows.
 func (m *maintenance) resumedAfter(r *result) time.Duration {
 	soonest := time.Hour
 	for _, at := range r.deliveredAt {
@@ -198,8 +199,8 @@ func TestAnOutageHoldsOnlyACrawlThatItHasInterrupted(t *testing.T) {
 	}
 }
 
-// The site turns the cheap exits away with the status of an outage, so only the vendor can find the
-// end of the real one.
+// The site rejects the cheap exits with the status of an outage, so only the vendor can find the
+// end of the real outage.
 func TestALongOutageIsTestedThroughEachGroup(t *testing.T) {
 	m := maintenance{begins: 10 * time.Second, lasts: 6 * time.Minute, rejection: status(502)}
 	s := newSetup(0)
@@ -218,9 +219,9 @@ func TestALongOutageIsTestedThroughEachGroup(t *testing.T) {
 	}
 }
 
-// crawlClosedHost crawls many hosts with one connection. Every tenth URL, from the one numbered first
-// on, is of the main host, which tells every exit to wait. It returns the requests that this host has
-// rejected once the crawl had moved on from that URL.
+// crawlClosedHost crawls many hosts with one connection. From the page first on, every tenth URL is
+// on the main host, which tells every exit to wait. further is the number of requests for later
+// pages than first that this host has rejected.
 func crawlClosedHost(t *testing.T, m maintenance, first int) (r *result, further int) {
 	const urls, spacing = 60, 10
 	s := newSetup(0)

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// This file has what makes a request belong to somebody: cookies, keys, and the state that a site keeps.
+// This file has the things that tie a request to one user: cookies, keys, and the state that a site
+// keeps.
 
 const (
 	apiKey = "the-key-of-a-client"
@@ -71,7 +72,8 @@ func cursorInQuery(client int, req *message.Request) {
 	req.Path = fmt.Sprint(cursorPath, "?id=c", client)
 }
 
-// cursorInSession has another URL for each batch, which the site ignores.
+// cursorInSession uses a cursor that the site finds by the session cookie. Each batch has a
+// different URL, which the site ignores.
 func cursorInSession(client int, req *message.Request) {
 	req.Path = cursorPath + req.Path
 	ownCookie(client, req)
@@ -101,7 +103,7 @@ func (w *world) noteBatch(client int, resp *message.Response) {
 	w.lastBatch[client] = batch
 }
 
-// slowEvery makes one served request in n take four seconds, beginning with number n.
+// slowEvery delays every nth served request by four seconds.
 func slowEvery(n int) func(*visit) time.Duration {
 	served := 0
 	return func(*visit) time.Duration {

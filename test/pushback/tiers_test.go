@@ -41,7 +41,8 @@ func TestSessionsLoseNoPageToASiteThatBlocksThePool(t *testing.T) {
 	}.run(t, unchanged)
 }
 
-// The hosts begin to serve while the tries for their robots.txt move up, which ends the brief effort.
+// The hosts begin to serve pages while the tries for their robots.txt move up a tier. From then on,
+// the gateway no longer limits its effort as it does for a host that has never served.
 func TestAForbiddenRobotsFileOfABroadCrawlCostsNoPaidPage(t *testing.T) {
 	for roundTrips := range 8 {
 		s := newSetup(0)
@@ -57,6 +58,7 @@ func TestAForbiddenRobotsFileOfABroadCrawlCostsNoPaidPage(t *testing.T) {
 			}
 			return fmt.Sprintf("host-%d.test", page%20), fmt.Sprint("/page/", page)
 		}
+
 		paid := 0
 		s.model = when(func(v *visit) bool {
 			if strings.HasPrefix(v.address, vendorName) {
@@ -64,19 +66,22 @@ func TestAForbiddenRobotsFileOfABroadCrawlCostsNoPaidPage(t *testing.T) {
 			}
 			return false
 		}, nil)
+
 		if crawlWithGateway(t, *s); paid > 0 {
 			t.Errorf("with pages of %v, the vendor has carried %d other requests", s.pageTime, paid)
 		}
 	}
 }
 
-// The control requests often meet the limit, so that some of the URLs move up without having been proven forbidden.
+// The control requests are often rejected by the limit, so that some of the URLs move up a tier
+// before the gateway has confirmed that they are forbidden.
 func TestAForbiddenURLUnderALimitCostsOnePaidRequest(t *testing.T) {
 	const limitWithForbiddenURLs = 88027
 	for run := range 6 {
 		s := generateFleet(limitWithForbiddenURLs).setup
 		s.pages = 200
 		s.clients += run
+
 		site := s.model
 		paid := map[string]int{}
 		s.model = func(v *visit) *rejection {
@@ -85,6 +90,7 @@ func TestAForbiddenURLUnderALimitCostsOnePaidRequest(t *testing.T) {
 			}
 			return site(v)
 		}
+
 		r := crawlWithGateway(t, s)
 		maps.DeleteFunc(paid, func(_ string, requests int) bool { return requests == 1 })
 		if len(paid) > 0 || r.vendorPages > 0 {
@@ -93,7 +99,8 @@ func TestAForbiddenURLUnderALimitCostsOnePaidRequest(t *testing.T) {
 	}
 }
 
-// All first requests but one are rejected at once, so the sessions leave even the exit whose page is on its way.
+// All first requests but one are rejected at once, so the sessions leave even the exit whose page
+// is still in flight.
 func TestNewSessionsUnderALimitOnEverybodyStayInThePool(t *testing.T) {
 	const sessionsUnderOneLimit = 120774
 	for range 8 {

@@ -23,19 +23,21 @@ var tracing = flag.Bool("trace", false, "print what the gateways conclude, besid
 // traced has the crawls of this process if -trace is set.
 var traced trace
 
-// trace lists the events of a crawl. A nil *trace ignores them. It starts no goroutine and no timer, so that the crawl stays the same.
+// trace lists the events of a crawl. A nil *trace ignores them. It starts no goroutine and no
+// timer, so that the crawl stays the same.
 type trace struct {
 	mu    sync.Mutex
 	began time.Time
 	lines []string
-	// served counts the pages since the line for them at servedAt, because a line for each would hide the rest.
+	// served counts the pages since servedAt, when the last line about served pages was added. A
+	// line for each page would hide the other events.
 	served   int
 	servedAt time.Time
 	// rates has the learned rate that was last listed for each site.
 	rates map[string]float64
 }
 
-// begin starts the times again, for a further crawl.
+// begin resets the clock of the trace for a new crawl.
 func (tr *trace) begin(gateways int) {
 	if tr != nil {
 		tr.began, tr.servedAt, tr.rates = time.Now(), time.Now(), map[string]float64{}
@@ -62,6 +64,7 @@ func (tr *trace) visit(v *visit, r *rejection) {
 	} else {
 		tr.add("site", "%s%s through %s gets %s (%s)", v.host, v.url, v.address, signOf(r), cmp.Or(v.cause, otherCause))
 	}
+
 	if since := time.Since(tr.servedAt); tr.served > 0 && since >= time.Second {
 		tr.add("site", "has served %d pages in %.1f s", tr.served, since.Seconds())
 		tr.served = 0
@@ -88,10 +91,12 @@ func (tr *trace) ofOperator(api http.Handler) http.Handler {
 			api.ServeHTTP(w, req)
 			return
 		}
+
 		var question bytes.Buffer
 		req.Body = io.NopCloser(io.TeeReader(req.Body, &question))
 		answer := &copyingWriter{ResponseWriter: w}
 		api.ServeHTTP(answer, req)
+
 		var demand gatewayapi.PaceRequest
 		var turns gatewayapi.PaceResponse
 		if json.Unmarshal(question.Bytes(), &demand) == nil && json.Unmarshal(answer.copied, &turns) == nil {
@@ -102,7 +107,8 @@ func (tr *trace) ofOperator(api http.Handler) http.Handler {
 	})
 }
 
-// rate lists a rate after each limit. Otherwise it lists changes of at least a tenth, because a rate rises all the time.
+// rate adds a line with the learned rate after each reported limit. Otherwise it lists only changes
+// of more than a tenth, because a rate rises all the time.
 func (tr *trace) rate(demand *gatewayapi.SiteDemand, learned float64) {
 	listed, reason := tr.rates[demand.Site], "time has passed"
 	if len(demand.Limits) > 0 {
@@ -111,6 +117,7 @@ func (tr *trace) rate(demand *gatewayapi.SiteDemand, learned float64) {
 	} else if math.Abs(learned-listed) <= listed/10 {
 		return
 	}
+
 	tr.rates[demand.Site] = learned
 	tr.add("operator", "%s: the learned rate is %.3g/s for each exit (before: %.3g), because %s", demand.Site, learned, listed, reason)
 }
@@ -140,7 +147,9 @@ func TestATraceHasEachDecisionBesideWhatTheSiteDid(t *testing.T) {
 	s.trace = &trace{}
 	s.model = either(quota(40, status(http.StatusForbidden)), bucket(3, 5, status(http.StatusTooManyRequests)))
 	s.parameters = ",wait=300"
+
 	crawlWithGateway(t, *s)
+
 	all := strings.Join(s.trace.lines, "\n")
 	for _, want := range []string{
 		"gets 429", "gets 403", "has served", "rule Plan/limit decides on 429", "verdict on 429", "by Provisional/",

@@ -26,8 +26,8 @@ type traitMeasure struct {
 	of   func(totals) float64
 	// moreIsBetter is false for a cost.
 	moreIsBetter bool
-	// A mean is clearly worse if it has worsened by more than the part share of the earlier mean,
-	// and by slack beside that.
+	// A mean is clearly worse if it has worsened by more than a margin. That margin is share times
+	// the earlier mean, plus slack.
 	share, slack float64
 }
 
@@ -49,7 +49,7 @@ func (m traitMeasure) cost(t totals) float64 {
 	return m.of(t)
 }
 
-// margins returns how many times a cost has risen by the margin of m. It is negative for a fall.
+// margins returns the rise of a cost as a multiple of the margin of m. It is negative for a fall.
 func (m traitMeasure) margins(before, after float64) float64 {
 	return (after - before) / (m.share*math.Abs(before) + m.slack)
 }
@@ -94,7 +94,8 @@ func (c comparison) byTrait() map[string]comparison {
 
 // traitChange is how one measure has changed in the worlds with one trait.
 type traitChange struct {
-	// line has the means of the first schedule, and margins is their difference as in traitMeasure.margins.
+	// line describes the means before and after, using the first schedule. margins is their
+	// difference, as traitMeasure.margins returns it.
 	line           string
 	margins        float64
 	isClearlyWorse bool
@@ -107,6 +108,7 @@ func (m traitMeasure) changes(groups map[string]comparison) (all []traitChange) 
 		if len(worlds) <= unluckyWorlds {
 			continue
 		}
+
 		before := worlds.mean(func(w comparedWorld) float64 { return m.cost(w.before[0]) })
 		after := worlds.mean(func(w comparedWorld) float64 { return m.cost(w.after) })
 		all = append(all, traitChange{
@@ -122,6 +124,7 @@ func (m traitMeasure) changes(groups map[string]comparison) (all []traitChange) 
 // improved most. It returns an error for each trait that is clearly worse.
 func (c comparison) reportTraits(out io.Writer) (err error) {
 	const noticeable = 0.1 // of a margin
+
 	fmt.Fprintln(out, "The traits that have changed most, with the mean of their worlds:")
 	groups := c.byTrait()
 	for _, m := range traitMeasures {
@@ -143,7 +146,7 @@ func (c comparison) reportTraits(out io.Writer) (err error) {
 func TestAComparisonFailsIfOneTraitIsClearlyWorse(t *testing.T) {
 	usual := totals{Percent: 80, Seconds: 100, Rejections: 50, Timeouts: 20, Digest: "usual"}
 	for name, c := range map[string]struct {
-		// change applies to so many of the five worlds with the trait.
+		// change is applied to the given number of the five worlds with the trait.
 		change  func(*totals)
 		worlds  int
 		isWorse bool

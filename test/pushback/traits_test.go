@@ -19,13 +19,15 @@ const byAddress, bySomeAddresses, byEverybody, byLogin, byNothing = "address", "
 // express-rate-limit does.
 const saysNothing, saysTruth, saysFiveSeconds, saysQuota = "nothing", "the truth", "always 5 s", "a quota"
 
-// traits are those of a generated site, which could serve its crawl in about a minute. A status of 0 closes the connection.
+// traits describes a generated site, which could serve its crawl in about a minute. A status of 0
+// closes the connection.
 type traits struct {
 	setup
 	limiter        limiter.Limiter
 	key, announces string
 	status         int
-	// exempt are the addresses that the limiter does not count. Those in dead always get deadStatus, and the pages in bad get badStatus.
+	// exempt are the addresses that the limiter does not count. Those in dead always get
+	// deadStatus, and the pages in bad get badStatus.
 	exempt, dead          map[string]bool
 	bad                   map[int]bool
 	deadStatus, badStatus int
@@ -34,14 +36,16 @@ type traits struct {
 	noiseStatus int
 	// section is the prefix of the paths that the limiter covers.
 	section string
-	// ban, frontPage and otherHosts record what further models do, for the truth.
+	// ban, frontPage and otherHosts record what further models do, so that the method truths can
+	// report it.
 	ban, frontPage *rejection
 	otherHosts     map[string]*rejection
 	// crawler describes how the crawl differs from a long and patient one of a single host.
 	crawler []string
 }
 
-// generate draws each trait independently. The exits are a list, and odd seeds send a cookie even if the site ignores it.
+// generate draws each trait independently. The exits are a list, and odd seeds send a cookie even
+// if the site ignores it.
 func generate(seed int) *traits {
 	random := rand.New(rand.NewPCG(uint64(seed), 2))
 	g := &traits{
@@ -61,6 +65,7 @@ func generate(seed int) *traits {
 	g.cookies = g.key == byLogin || seed%2 == 1
 	g.model = g.judge
 	g.drawLimit(g.drawExits())
+
 	g.bad = map[int]bool{}
 	share := weighted(random, []int{65, 20, 15}, 0, 0.01, 0.1)
 	for page := range g.pages {
@@ -105,10 +110,12 @@ func (g *traits) judge(v *visit) *rejection {
 		v.cause = aBadExit
 		return status(g.deadStatus)
 	}
+
 	left := g.limit(v)
 	if left > 0 {
 		v.cause = aLimit
 	}
+
 	switch {
 	case left > 0 && g.announces == saysTruth:
 		return status(g.status).with("Retry-After", fmt.Sprint(math.Ceil(left.Seconds())))
@@ -144,7 +151,7 @@ func (g *traits) limit(v *visit) time.Duration {
 	return g.limiter.Take(v.address, v.busy, v.now)
 }
 
-// wanted counts the pages that can be had.
+// wanted counts the pages that can be fetched.
 func (g *traits) wanted() int { return g.pages - len(g.bad) - len(g.hopeless) }
 
 func (g *traits) String() string {
@@ -154,11 +161,13 @@ func (g *traits) String() string {
 		}
 		return fmt.Sprint(status)
 	}
+
 	distance := fmt.Sprint("round trip ", g.roundTrip)
 	if g.flaky != nil {
 		distance = g.flaky.String()
 	}
 	parts := []string{fmt.Sprintf("%d exits, %d clients, %d pages, %s", g.members, g.clients, g.pages, distance)}
+
 	optional := map[string]bool{
 		fmt.Sprintf("%s for %s, with %s, announces %s", g.limiter.Name, g.key, name(g.status), g.announces): g.key != byNothing,
 		fmt.Sprintf("exits that always get %s: %d", name(g.deadStatus), len(g.dead)):                        len(g.dead) > 0,
@@ -166,6 +175,7 @@ func (g *traits) String() string {
 		fmt.Sprintf("tries that get %s by chance: %.0f%%", name(g.noiseStatus), 100*g.noise):                g.noise > 0,
 		"with a cookie": g.cookies,
 	}
+
 	for _, part := range slices.Sorted(maps.Keys(optional)) {
 		if optional[part] {
 			parts = append(parts, part)

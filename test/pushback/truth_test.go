@@ -5,15 +5,17 @@ import (
 	"slices"
 )
 
-// Signs that are no status. A gateway has several names for a connection that fails, which a user takes for the same.
+// These are the signs of a rejection that are not a status. A gateway has several names for a
+// failed connection, but they all mean the same to a user.
 const noResponse, challengePage = "no response", "challenge"
 
-// truth is what a generated host does. Each field has the sign with which it does so, or is empty.
+// truth is what a generated host really does. Each field for a behaviour has the sign with which
+// the host rejects, or is empty if the host lacks that behaviour.
 type truth struct {
 	limit string
 	// key is what the limit counts by, and section the prefix of the paths that it covers.
 	key, section string
-	// ban is for addresses that are rejected for good, from the start or after some pages.
+	// ban is for addresses that are rejected permanently, from the start or after some pages.
 	ban string
 	// bansAll says that every address is banned sooner or later.
 	bansAll bool
@@ -43,6 +45,7 @@ func signOf(r *rejection) string {
 
 func (g *traits) truths() truths {
 	main := truth{ban: signOf(g.ban), bansAll: g.ban != nil, frontPage: signOf(g.frontPage), lacksControl: g.personalize != nil || g.cookies}
+
 	if g.key != byNothing {
 		main.limit = signOf(status(g.status))
 		main.key = g.key
@@ -57,6 +60,7 @@ func (g *traits) truths() truths {
 	if g.noise > 0 {
 		main.noise = signOf(status(g.noiseStatus))
 	}
+
 	all := truths{mainHost: main}
 	for host, r := range g.otherHosts {
 		all[host] = truth{hopeless: signOf(r)}
@@ -64,7 +68,8 @@ func (g *traits) truths() truths {
 	return all
 }
 
-// isAmong reports whether the sign that a sentence names is one of causes. A sentence without a sign is true of any cause that exists.
+// isAmong reports whether the sign that a sentence names is one of causes. A sentence without a
+// sign is true of any cause that exists.
 func isAmong(sign string, causes ...string) bool {
 	return slices.ContainsFunc(causes, func(cause string) bool {
 		if sign == "" {

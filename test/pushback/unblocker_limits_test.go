@@ -41,7 +41,8 @@ func TestUnblocker_OneLimitInTwentyCostsLittleSpeed(t *testing.T) {
 	}
 }
 
-// Some pages pass between the limits of a vendor that allows a rate, so those limits can look single.
+// Some pages pass between the rejections of a vendor that allows a rate, so each rejection can look
+// like an isolated one.
 func TestUnblocker_ASteadyLimitThatIsBilledCostsLittleMoney(t *testing.T) {
 	const perSecond, burst = 2.0, 20.0
 	var mu sync.Mutex

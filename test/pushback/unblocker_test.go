@@ -30,7 +30,7 @@ type unblocker struct {
 	// ownError returns nil to pass a request on. It gets the time since the crawl began.
 	ownError    func(host string, at time.Duration) *rejection
 	billsErrors bool
-	// affordable is for how many requests its Budget pays.
+	// affordable is the number of requests that its Budget pays for.
 	affordable int64
 	// pages is how many pages its crawl has.
 	pages int
@@ -68,20 +68,24 @@ func (u throughUnblocker) RoundTrip(ctx context.Context, req *message.Request, a
 	if !a.User.Attach(&stream{cut: cancel}) {
 		return nil, &transport.Fault{}
 	}
+
 	connected(a)
 	if ctx.Err() != nil { // its Budget is spent
 		return nil, &transport.Fault{Progress: transport.Connected}
 	}
+
 	a.Connected = nil
 	u.requests.Add(1)
 	own := u.ownError(req.Host, time.Since(u.began))
 	if own == nil || u.billsErrors {
 		u.billed.Add(1)
 	}
+
 	if own != nil {
 		sleep(ctx, u.sites.roundTrip)
 		return explained(a, message.Head{Status: own.status, Fields: own.fields})
 	}
+
 	resp, fault := u.sites.RoundTrip(ctx, req, a)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return nil, &transport.Fault{Cause: transport.TimedOut, Progress: transport.Sent}
@@ -107,18 +111,22 @@ func (u *unblocker) crawl(t *testing.T, s *setup) (r *result) {
 	s.perRequest = unblockerPrice
 	s.unblocker = u
 	s.model = always(nil)
+
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
 		u.began = w.began
 		r = w.crawl()
+
 		report, err := w.client.UsageReport(t.Context(), client.UsageByPrincipal, w.began.Add(-time.Hour), time.Time{})
 		w.must(err)
 		used, bill := report.Usage[0], money.Amount(u.billed.Load())*unblockerPrice
 		status, _ := u.book.Status(u.budget, time.Now())
+
 		figures := fmt.Sprintf("%v; %d requests, a bill of %v; counted: %d tries, a cost of %s, %v of the Budget; failures: %v",
 			r, u.requests.Load(), bill, used.Results.Tries, used.Cost, status.Spent.Cost, r.failures)
 		t.Log(figures)
+
 		if used.Cost != bill.String() || status.Spent.Cost != bill || used.Results.Tries != u.requests.Load() {
 			t.Error("the counts differ from the vendor's")
 		}
@@ -171,6 +179,7 @@ func TestUnblocker_EightSecondsOfItsLimitCostNoPageAndTheBillIsCounted(t *testin
 				if c.preset == "brightdata" {
 					u.spec.FreeErrors = !c.billsErrors
 				}
+
 				// Each client meets the limit once, and each gateway tests it at most twice in vain.
 				r, most := u.crawl(t, s), int64(s.pages+s.clients+2*s.gateways)
 				if requests := u.requests.Load(); r.delivered != s.pages || requests > most || requests == int64(s.pages) {
@@ -182,17 +191,20 @@ func TestUnblocker_EightSecondsOfItsLimitCostNoPageAndTheBillIsCounted(t *testin
 }
 
 func TestUnblocker_ALimitForOneSiteLeavesTheOthersAlone(t *testing.T) {
-	// The second limit is what a site would imitate in order to stop the crawl of the others.
+	// A site could forge the second limit, which is for the whole account, in order to stop the
+	// crawl of the other sites.
 	for most, limit := range map[time.Duration]*rejection{15 * time.Second: zyteDomainLimit, 25 * time.Second: zyteAccountLimit} {
 		s, u := newSetup(0), newUnblocker(t, "zyte")
 		s.pageTime = time.Second
 		s.otherHostEvery = 100
+
 		u.ownError = func(host string, _ time.Duration) *rejection {
 			if host == mainHost {
 				return nil
 			}
 			return limit
 		}
+
 		if r := u.crawl(t, s); r.delivered != s.pages-1 || r.lastPage > most+time.Second || r.failures["503 vendor_limited"] != 1 {
 			t.Errorf("the last page has arrived after %v, want at most %v", r.lastPage, most)
 		}
@@ -213,6 +225,7 @@ func TestUnblocker_ASteadyLimitIsMostlyUsed(t *testing.T) {
 		s, u := newSetup(0), newUnblocker(t, "zyte")
 		s.clients = 50
 		s.pageTime = pageTime
+
 		var passed [1000]atomic.Int64
 		u.ownError = func(_ string, at time.Duration) *rejection {
 			if passed[at/(10*time.Second)].Add(1) > 20 {
@@ -220,6 +233,7 @@ func TestUnblocker_ASteadyLimitIsMostlyUsed(t *testing.T) {
 			}
 			return nil
 		}
+
 		if r := u.crawl(t, s); r.delivered != s.pages || r.took > 100*time.Second+pageTime {
 			t.Error("100 pages at two a second have taken more than twice as long as they must")
 		}
@@ -232,12 +246,14 @@ func TestUnblocker_FreeErrorsNeverLetABudgetBeExceeded(t *testing.T) {
 		s.pageTime = 5 * time.Second
 		s.jitter = 0.5
 		u.affordable = 40
+
 		u.ownError = func(string, time.Duration) *rejection {
 			if u.requests.Load()%3 == 0 {
 				return zyteError(520, "/download/temporary-error")
 			}
 			return nil
 		}
+
 		if r := u.crawl(t, s); u.billed.Load() > u.affordable || r.delivered < int(u.affordable)-s.clients {
 			t.Errorf("the Budget pays for %d requests", u.affordable)
 		}
@@ -254,6 +270,7 @@ func TestUnblocker_ASlowPageArrivesWithinTheVendorsTimeoutAndIsChargedBeyondIt(t
 			}
 			return 0
 		}
+
 		r := u.crawl(t, s)
 		if got := fmt.Sprint(r.delivered, " pages for ", u.billed.Load(), " requests"); got != want {
 			t.Errorf("a page of %v: got %s, want %s", delay, got, want)

@@ -40,13 +40,13 @@ const idLifetime = 10 * time.Minute
 // mainHost has the pages unless a case says otherwise.
 const mainHost = "shop.test"
 
-// result is what a crawl has come to.
+// result is the result of one crawl.
 type result struct {
 	setup
 	delivered, requests, rejected, vendorPages, vendorBytes int
 	// asked counts the pages that the clients have taken from their list.
 	asked int
-	// purchases has when each exit was bought.
+	// purchases has the time at which each exit was bought.
 	purchases []time.Duration
 	// took is the time for the whole crawl, and lastPage that until the last page was delivered.
 	took, lastPage time.Duration
@@ -58,7 +58,7 @@ type result struct {
 	findings []string
 	// told has what the user of a watched crawl has read.
 	told []statement
-	// blockedTries counts the responses that its usage has as banned or rate limited.
+	// blockedTries counts the responses that the operator's usage records as banned or rate limited.
 	blockedTries int
 	// slowest is the longest time for one page.
 	slowest time.Duration
@@ -78,7 +78,8 @@ func (r *result) String() string {
 // check returns what is wrong with a result, or nil.
 type check func(*result) error
 
-// simulate judges one crawl for each seed. prepare completes the setup.
+// simulate runs one crawl for each seed. prepare completes the setup, and returns the check for its
+// result.
 func simulate(t *testing.T, prepare func(*setup) check) {
 	t.Helper()
 	for seed := range seedCount() {
@@ -100,6 +101,7 @@ func crawlOnce(t *testing.T, s *setup, judge check) (miss error) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
+
 		r := w.crawl()
 		t.Log(r)
 		if err := judge(r); err != nil {
@@ -119,7 +121,7 @@ type world struct {
 	// specs has the operator's Sites.
 	specs  *site.Holder
 	client *client.Client
-	// logins and apiClients have one for each principal.
+	// apiClients and logins have one entry for each principal.
 	apiClients []*client.Client
 	logins     []client.Access
 	replica    []*gateway.Gateway
@@ -128,10 +130,11 @@ type world struct {
 	balanced atomic.Int64
 
 	running sync.WaitGroup
-	// sending has the requests that can outlast their clients. Their context is open, which ends before the gateways do.
+	// sending counts the requests that can outlast their clients. They use the context open, which
+	// ends before the gateways stop.
 	sending sync.WaitGroup
 	open    context.Context
-	// stops end the parts, which is done in reverse order.
+	// stops has the functions that stop the parts of the world. They are called in reverse order.
 	stops []func()
 
 	mu     sync.Mutex
@@ -141,7 +144,7 @@ type world struct {
 	requeued []int
 	// connections has the one connection of each client.
 	connections []atomic.Value
-	// lastBatch is the one that each client has got from its cursor.
+	// lastBatch has the last batch that each client has got from its cursor.
 	lastBatch map[int]int
 }
 
@@ -174,6 +177,7 @@ func newWorld(t *testing.T, s setup) *world {
 	s.trace = traceOf(&s)
 	s.decided = cmp.Or(s.decided, decided)
 	s.trace.begin(s.gateways)
+
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}, deliveredAt: map[int]time.Duration{}}}
 	w.lastBatch = map[int]int{}
 	w.connections = make([]atomic.Value, s.clients)
@@ -181,6 +185,7 @@ func newWorld(t *testing.T, s setup) *world {
 	if s.unaudited {
 		w.sites.log.Close()
 	}
+
 	api := w.startOperator()
 	entries := s.members
 	if s.rotates() {
@@ -192,6 +197,7 @@ func newWorld(t *testing.T, s setup) *world {
 	if s.vendor {
 		w.add(&fleet.Proxy{UID: vendorName, Tier: 1, Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{Username: "{username}-id-{id}"})})
 	}
+
 	for i := range s.gateways {
 		g := gateway.New(gateway.Options{
 			API: "http://operator", Token: gatewayToken, DialTimeout: 15 * time.Second, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000,
@@ -200,11 +206,13 @@ func newWorld(t *testing.T, s setup) *world {
 		w.background(g.Run)
 		w.replica = append(w.replica, g)
 	}
+
 	open, cancel := context.WithCancel(t.Context())
 	w.open = open
 	w.stops = append(w.stops, w.sending.Wait, cancel)
 	synctest.Wait()
 	w.began = time.Now()
+
 	if !s.listed {
 		w.background(w.replaceBanned)
 	}
@@ -233,19 +241,23 @@ func (w *world) startOperator() http.RoundTripper {
 	if w.site != nil || w.repeatable || w.robots != "" {
 		holder.Set(site.NewIndex([]*site.Spec{spec}))
 	}
+
 	budgets.SetBudgets(nil)
 	if w.unblocker != nil {
 		w.unblocker.setBudget(budgets)
 	}
 	budgets.Loaded()
+
 	var err error
 	w.ledger, err = lease.New(lease.Options{Fleet: w.fleet, Clock: clock.RealClock{}, Sites: holder.Index, Seed: w.seedOf(0)})
 	w.must(err)
 	w.background(func(ctx context.Context) { w.ledger.Start(ctx) })
+
 	certificate, key, err := authority.Generate(time.Now())
 	w.must(err)
 	ca, err := authority.Parse(certificate, key)
 	w.must(err)
+
 	tokens := furtherTokens{}
 	for n := 1; n < w.principals; n++ {
 		tokens[sha256.Sum256(fmt.Append(nil, teamToken, n))] = server.Principal{Name: fmt.Sprint("team-", n)}
@@ -259,6 +271,7 @@ func (w *world) startOperator() http.RoundTripper {
 			Doubt: w.noteDoubt, Confirm: w.outage.confirm,
 		},
 	}
+
 	api, err := server.New(options)
 	w.must(err)
 	var transport http.RoundTripper = inMemory{w.trace.ofOperator(api), &w.running}
@@ -267,6 +280,7 @@ func (w *world) startOperator() http.RoundTripper {
 		w.must(err)
 		transport = leaderChange{transport, inMemory{w.trace.ofOperator(next), &w.running}, time.Now().Add(w.newLeaderAfter)}
 	}
+
 	w.client = w.logIn(transport, apiToken)
 	for n := 1; n < w.principals; n++ {
 		w.logIn(transport, fmt.Sprint(teamToken, n))
@@ -278,6 +292,7 @@ func (w *world) logIn(api http.RoundTripper, token string) *client.Client {
 	c, err := client.New(client.Options{BaseURL: "http://127.0.0.1", Token: token, HTTPClient: &http.Client{Transport: api}})
 	w.must(err)
 	w.stops = append(w.stops, func() { c.Close(context.Background()) })
+
 	access, err := c.Access(w.Context())
 	w.must(err)
 	w.logins = append(w.logins, access)
@@ -301,6 +316,7 @@ func (w *world) add(p *fleet.Proxy) {
 	p.Key = types.NamespacedName{Namespace: "ns", Name: p.UID}
 	p.Mode = v1alpha1.ModeExternal
 	p.Provisioned = true
+
 	if w.isFree == nil || !w.isFree(p.UID) {
 		p.Price.PerGB = w.perGB
 	}
@@ -310,8 +326,10 @@ func (w *world) add(p *fleet.Proxy) {
 	if p.UID == vendorName && w.unblocker != nil {
 		p.Rotating = fleet.RotatingSpec(w.unblocker.spec)
 	}
+
 	p.Endpoint = fleet.Endpoint{Scheme: "http", Host: p.UID + ".test", Port: 3128}
 	p.Credentials = &provider.Credentials{Username: p.UID, Password: "secret"}
+
 	subject := p.Subject()
 	w.fleet.Apply(p)
 	w.fleet.SetVerdict(p.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy})
@@ -327,7 +345,7 @@ func (w *world) addMember(n int) {
 	w.add(&fleet.Proxy{UID: member(n), Pool: "pool"})
 }
 
-// replaceBanned is a pool with afterBans: 1. A banned member stays until its successor is ready.
+// replaceBanned simulates a pool with afterBans: 1. A banned member stays until its successor is ready.
 func (w *world) replaceBanned(ctx context.Context) {
 	replaced := map[string]bool{}
 	var successors sync.WaitGroup
@@ -338,10 +356,12 @@ func (w *world) replaceBanned(ctx context.Context) {
 			if c.Result != lease.ResultBanned || replaced[c.Proxy.UID] {
 				continue
 			}
+
 			successor := w.members + len(replaced)
 			replaced[c.Proxy.UID] = true
 			w.notePurchase()
 			w.trace.add("pool", "%s is replaced by %s, because a gateway has banned it", c.Proxy.UID, member(successor))
+
 			successors.Go(func() {
 				if sleep(ctx, w.newExit) {
 					w.addMember(successor)

@@ -14,6 +14,7 @@ func compareWithLoop(t *testing.T, seed int, generate func(seed int) *traits) ou
 	o.Peer = loop.totals(g.wanted())
 	o.judgeAdvice(t, seed, ours, g.truths(), g)
 	o.FallsShort = o.Lost > 0 || o.Seconds > 1.5*o.Peer.Seconds+30
+
 	describe := func(r *result, got totals) string {
 		text := fmt.Sprintf("%.0f lost, %.0f s, %d of %d requests rejected", got.Lost, got.Seconds, r.rejected, r.requests)
 		if len(r.failures) > 0 {
@@ -43,8 +44,8 @@ func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
 	all.checkAdvice(t, "worlds", 0.01, mostFalse)
 }
 
-// With the ordinary toolchain, the order of goroutines can change the result of any one world. The bounds are therefore on all together,
-// and far from the usual figures.
+// With the ordinary toolchain, the order of goroutines can change the result of any one world. The
+// bounds therefore apply to all worlds together, and are far from the usual figures.
 func TestFixedWorldsAreAboutAsGoodAsWithARetryLoop(t *testing.T) {
 	const count, mostPages = 36, 120
 	all := compareWorlds(t, count, func(seed int) *traits {
@@ -56,6 +57,7 @@ func TestFixedWorldsAreAboutAsGoodAsWithARetryLoop(t *testing.T) {
 		}
 		return g
 	})
+
 	worse, incomplete, time := all.share(fallsShort), all.share(missesAPage), all.median(timeVsPeer)
 	if worse > 0.25 || incomplete > 0.12 || time > 1.5 {
 		t.Errorf("%.2f of the worlds are worse than the loop, %.2f miss a page, and the median time is %.2f times the loop's", worse, incomplete, time)
