@@ -5,7 +5,7 @@
 //
 // A Log (log.go) records a crawl, in real or simulated time. http.go connects it to net/http.
 // Log.Check finds out which request of a client each visit belongs to (crawl.go), and then checks
-// each promise (promises.go, ahead.go, sessions.go, principals.go and recovery.go).
+// each promise (promises.go, counts.go, ahead.go, sessions.go, principals.go and recovery.go).
 package audit
 
 import (
