@@ -51,6 +51,7 @@ func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 // execute runs the command line of f, prints its error and returns the exit code.
 func execute(ctx context.Context, f *factory.Factory) int {
 	defer f.Close()
+	ctx = exit.WithArguments(ctx, f.Program.Args)
 	root := newRoot(f)
 	accepted := false
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
@@ -76,7 +77,7 @@ func execute(ctx context.Context, f *factory.Factory) int {
 
 	code, message := exit.Explain(ctx, err)
 	if message != "" {
-		fmt.Fprintln(f.Notes, "epx:", cmdline.HideLogins(message, f.Program.Args))
+		fmt.Fprintln(f.Notes, "epx:", message)
 	}
 	return code
 }

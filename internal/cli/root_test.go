@@ -103,6 +103,6 @@ func TestRoot_SuggestsTheFlagThatWasMeant(t *testing.T) {
 		{"run -proxy=joe:secret@host:1 true", exit.Invalid, `^epx: unknown flag: -proxy; did you mean --proxy\?\n`},
 		{"get proxies --namespcae=a", exit.Invalid, `did you mean --namespace\?`},
 		{"run --banana true", exit.Invalid, `unknown flag: --banana\n`},
-		{"run -x true", exit.Invalid, `in -x\n`},
+		{"run -x true", exit.Invalid, `unknown flag: -x\n`},
 	})
 }

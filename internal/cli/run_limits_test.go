@@ -92,7 +92,11 @@ func TestRun_EndsWhenItsBudgetIsSpent(t *testing.T) {
 		},
 		"the health checks spend it": {
 			"true", "--budget 0.01k", summary.NotStarted, exit.BudgetSpent,
-			`(?s)allows only 10 bytes.*health checks have spent`,
+			`(?s)allows only 10 bytes.*health checks have spent all of --budget, a volume of .* no cost or bytes`,
+		},
+		"a fault is that of the flag": {
+			"epx status >&2; curl -s https://shop.test/1", "--budget 20", summary.Succeeded, 0,
+			`(?s)\n *--budget: .*\nepx: --budget: `,
 		},
 		"a Budget of a file refuses requests, and stops nothing": {
 			pages, "--attr plan=capped --budget 20", summary.Succeeded, 0,

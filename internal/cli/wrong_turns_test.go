@@ -110,6 +110,72 @@ func TestArguments_NoErrorRepeatsALoginThatWasTyped(t *testing.T) {
 	}
 }
 
+func TestArguments_NoErrorAboutAFileRepeatsALogin(t *testing.T) {
+	isolate(t)
+	dir := t.TempDir()
+	t.Chdir(dir)
+	list := writeFile(t, dir, "list.txt", "127.0.0.1:1\n")
+	run := "run --proxies " + list
+
+	for _, proxy := range []string{typedProxy, typedProxy + "/", "127.0.0.1:1:joe:zzz", "joe:zzz@127.0.0.1:1"} {
+		for _, line := range []string{
+			"run -f PROXY -- true",
+			"run -fPROXY -- true",
+			"run -o json --filename=PROXY -- true",
+			run + " --site-ca-file PROXY -- true",
+			run + " --summary-file missing/PROXY -- no-such-program",
+			"check " + list + " --site-ca-file PROXY",
+			"apply -fPROXY",
+			"get proxies --kubeconfig PROXY",
+			"status --data-dir PROXY",
+		} {
+			line = strings.Replace(line, "PROXY", proxy, 1)
+			code, stdout, stderr := offline(t, "", strings.Fields(line)...)
+			if code == 0 || stderr == "" || strings.Contains(stdout+stderr, "zzz") {
+				t.Errorf("epx %s exits with %d and prints\n%s%s", line, code, stdout, stderr)
+			}
+		}
+	}
+}
+
+func TestArguments_AnUnknownFlagIsNamedWithoutItsValue(t *testing.T) {
+	for typed, want := range map[string]string{
+		"-Ujoe:zzz":             "unknown flag: -U\n",
+		"-Pzzz":                 "unknown flag: -P\n",
+		"-x" + typedProxy:       "unknown flag: -x\n",
+		"--user:joe:zzz":        "unknown flag: --user\n",
+		"--proxy:" + typedProxy: "as in --proxy=VALUE\n",
+		"--proxy " + typedProxy: "as in --proxy=VALUE\n",
+		"---proxy:joe:zzz":      "bad flag syntax: ---proxy\n",
+	} {
+		code, _, stderr := offline(t, "", "check", "list.txt", typed)
+		if code != exit.Invalid || !strings.Contains(stderr, want) || strings.Contains(stderr, "zzz") {
+			t.Errorf("%s: got %d and %q, want %q", typed, code, stderr, want)
+		}
+	}
+}
+
+func TestArguments_RunDoesNotTakeTheValueOfABooleanFlagForTheCommand(t *testing.T) {
+	isolate(t)
+	// A command line that is accepted gets as far as this file.
+	const run, accepted = "run -f missing.yaml ", `missing.yaml: `
+	runSteps(t, nil, []step{
+		{run + "--inspect true -- echo", exit.Invalid, `--inspect takes no separate value.* --inspect=true`},
+		{run + "--inspect False --rate 1/s -- echo", exit.Invalid, `--inspect=true or --inspect=false`},
+		{run + "--inspect true echo", exit.Invalid, `--inspect=true`},
+		{run + "--mirror yes -- echo", exit.Invalid, `--mirror=true`},
+		{run + "--forward enabled -- echo", exit.Invalid, `--forward=true`},
+		{run + "-q 1 -- echo", exit.Invalid, `--quiet=true`},
+
+		{run + "--inspect true", exit.Invalid, accepted},
+		{run + "--inspect -- true -- more", exit.Invalid, accepted},
+		{run + "--inspect=true true -- more", exit.Invalid, accepted},
+		{run + "--inspect echo first -- more", exit.Invalid, accepted},
+		{run + "--inspect env -- echo", exit.Invalid, accepted},
+		{run + "--inspect no-such-program first -- more", 127, `not found`},
+	})
+}
+
 func TestCheck_SuggestsViaWhereTheHostHasAProxyOfItsOwn(t *testing.T) {
 	check := checkCommand(t, "joe", func(w http.ResponseWriter, host, _ string) {
 		switch host {

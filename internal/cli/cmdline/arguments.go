@@ -3,12 +3,9 @@ package cmdline
 import (
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
 // The checks in this file replace Cobra's, which only count the arguments, or quote one that can be
@@ -77,27 +74,4 @@ func takesAsArgument(cmd *cobra.Command, flag string) bool {
 		}
 	}
 	return false
-}
-
-// HideLogins removes each of the typed arguments that has a login from an error's message. A proxy
-// in the wrong place would otherwise be quoted as an unknown command, a file or an invalid value.
-func HideLogins(message string, typed []string) string {
-	for _, value := range typed {
-		if strings.HasPrefix(value, "-") {
-			_, value, _ = strings.Cut(value, "=")
-		}
-		if !hasLogin(value) {
-			continue
-		}
-
-		quoted := strconv.Quote(value)
-		message = strings.NewReplacer(value, "(hidden)", quoted, "(hidden)").Replace(message)
-	}
-	return message
-}
-
-func hasLogin(value string) bool {
-	_, afterScheme, _ := strings.Cut(value, "://")
-	proxy, _ := proxylist.ParseProxy(value) // An invalid proxy has no user name, or is hidden too.
-	return proxy.Username != "" || strings.Contains(afterScheme, "@")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,30 +13,42 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 )
 
+// flagName matches the start of an argument, up to the first character that no flag's name has.
+var flagName = regexp.MustCompile(`^[\w-]*`)
+
 // SuggestFlag adds to the error about an unknown flag that cmd takes this value as an argument, or
-// else its most similar flags. It returns other errors unchanged.
+// else its most similar flags. It leaves out what follows the name of an unknown or malformed flag,
+// because that can be a password. It returns other errors unchanged.
 func SuggestFlag(cmd *cobra.Command, err error) error {
+	if malformed, ok := errors.AsType[*pflag.InvalidSyntaxError](err); ok {
+		return fmt.Errorf("bad flag syntax: %s", flagName.FindString(malformed.GetSpecifiedFlag()))
+	}
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return err
 	}
 
-	// A long flag with one dash is read as shorthands, together with its value, which can be a password.
-	shorthands, _, _ := strings.Cut(unknown.GetSpecifiedShortnames(), "=")
-	if len(shorthands) > 1 {
-		err = fmt.Errorf("unknown flag: -%s", shorthands)
+	// A long flag with one dash is read as shorthands, together with its value.
+	shorthands := unknown.GetSpecifiedShortnames()
+	dashes := "--"
+	if shorthands != "" {
+		dashes = "-"
 	}
-
-	typed := strings.ToLower(cmp.Or(shorthands, unknown.GetSpecifiedName()))
-	if takesAsArgument(cmd, typed) {
-		return fmt.Errorf("%w; give that value without a flag; %s", err, form(cmd))
-	}
-
+	name := flagName.FindString(cmp.Or(shorthands, unknown.GetSpecifiedName()))
+	typed := strings.ToLower(name)
 	similar := similarFlags(cmd.Flags(), typed)
-	if len(similar) == 0 {
-		return err
+
+	switch {
+	case takesAsArgument(cmd, typed):
+		return fmt.Errorf("unknown flag: %s%s; give that value without a flag; %s", dashes, name, form(cmd))
+	case shorthands == "" && cmd.Flags().Lookup(name) != nil:
+		return fmt.Errorf("the value of --%s belongs in the next argument or after an equals sign, as in --%[1]s=VALUE", name)
+	case len(similar) > 0:
+		return fmt.Errorf("unknown flag: %s%s; did you mean %s?", dashes, name, output.Either(similar))
+	case shorthands != "": // The other letters can be a value, as in -pPASSWORD.
+		name = unknown.GetSpecifiedName()
 	}
-	return fmt.Errorf("%w; did you mean %s?", err, output.Either(similar))
+	return fmt.Errorf("unknown flag: %s%s", dashes, name)
 }
 
 // similarFlags returns the flags with the fewest typing errors, or else those whose names contain

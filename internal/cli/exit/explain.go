@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Explain returns the exit code for err, and its message with what to do next.
+// Explain returns the exit code for err, and its message with what to do next. Each error of a
+// command must be printed through it, because it hides the logins of WithArguments.
 func Explain(ctx context.Context, err error) (code int, message string) {
 	var coded interface {
 		error
@@ -55,7 +56,7 @@ func Explain(ctx context.Context, err error) (code int, message string) {
 	case apierrors.IsNotFound(err), errors.Is(err, client.ErrNotFound):
 		code = NotFound
 	}
-	return code, output.Printable(err.Error(), "\n") + hint
+	return code, output.Printable(hideLogins(ctx, err.Error()), "\n") + hideLogins(ctx, hint)
 }
 
 // ErrWrongToken is what the user is told in place of client.ErrUnauthorized.

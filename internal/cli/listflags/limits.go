@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
@@ -20,9 +21,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/manifest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
-
-// BudgetName names the Budget of --budget. No object of a file can have this name.
-const BudgetName = "--budget"
 
 // smallVolume is the number of bytes below which a --budget such as 5k is probably meant as a cost.
 const smallVolume = 1_000_000
@@ -157,7 +155,7 @@ func (l *Limits) addBudget(objects *embedded.Objects, namespace string, list *im
 		output.Warn(notes, fmt.Sprintf("--budget allows only %d bytes; a cost has no suffix", bytes))
 	}
 
-	b := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: BudgetName}}
+	b := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: budget.RunName}}
 	l.Budget.ApplyTo(&b.Spec)
 	objects.Budgets = append(objects.Budgets, b)
 	return nil

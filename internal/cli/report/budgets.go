@@ -88,6 +88,14 @@ func budgetFaults(b *v1alpha1.Budget) (faults []*metav1.Condition) {
 	return faults
 }
 
+// BudgetName returns the words for b in a message, such as "budget daily", or the flag that has made b.
+func BudgetName(in *factory.Installation, b *v1alpha1.Budget) string {
+	if b.Name == budget.RunName {
+		return b.Name
+	}
+	return "budget " + in.DisplayName(b.Namespace, b.Name)
+}
+
 // BudgetWarnings says what needs attention about b.
 func BudgetWarnings(in *factory.Installation, b *v1alpha1.Budget) []string {
 	return textsOf(budgetProblems(in, *b))
@@ -103,7 +111,7 @@ func budgetProblems(in *factory.Installation, budgets ...v1alpha1.Budget) (probl
 			conditions = slices.Insert(conditions, 0, c)
 		}
 
-		name := "budget " + in.DisplayName(b.Namespace, b.Name)
+		name := BudgetName(in, b)
 		for _, c := range conditions {
 			subject := name
 			switch c.Type {

@@ -38,6 +38,10 @@ const (
 // Book, and its spending is never stored. The API server admits no Budget with this period.
 const Run Period = "Run"
 
+// RunName is the name of that Budget, which no object of a file can have. Messages speak of the flag,
+// because the user has made no Budget.
+const RunName = "--budget"
+
 // Refill returns the end of the period that includes now. ok is false for Run, which has none.
 func (p Period) Refill(now time.Time) (end time.Time, ok bool) {
 	if p == Run {

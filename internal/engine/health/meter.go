@@ -5,12 +5,16 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-func messagePaused(budget string) string {
-	return "probes are paused because the Budget " + budget + " is spent; raise its limit, or wait until it refills"
+func messagePaused(name string) string {
+	if name == budget.RunName {
+		return "probes are paused because the --budget of epx run is spent"
+	}
+	return "probes are paused because the Budget " + name + " is spent; raise its limit, or wait until it refills"
 }
 
 // lastFailure is appended to the text of messagePaused for an unhealthy proxy, and introduces the
@@ -35,13 +39,13 @@ func (noMeter) Spent(*fleet.Proxy) (string, bool)  { return "", false }
 // skip is called instead of a probe of st that a spent Budget forbids, and reports whether the
 // reconciler must be notified. The proxy keeps its health. Its earlier results become stale, so
 // they count neither towards a threshold nor towards a shared cause or a replacement.
-func (e *Engine) skip(st *state, budget string, now time.Duration) (tell bool) {
+func (e *Engine) skip(st *state, budgetName string, now time.Duration) (tell bool) {
 	e.uncount(st)
 	st.traffic.endRun()
 	st.paused = true
 	st.alone = 0
 	st.began = now
-	tell = st.judge.pause(messagePaused(budget)) && e.publish(st)
+	tell = st.judge.pause(messagePaused(budgetName)) && e.publish(st)
 	delay := e.delay(st)
 	if st.judge.verdict.Health != fleet.Healthy { // the proxy cannot be used before it has passed a probe
 		delay = min(delay, undecidedInterval)

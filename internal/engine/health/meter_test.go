@@ -132,6 +132,12 @@ func TestMeter_PausedProxiesKeepTheirHealthAcrossARestartAndResume(t *testing.T)
 	})
 }
 
+func TestMeter_TheMessagePromisesNoRefillOfARunsBudget(t *testing.T) {
+	if got := messagePaused("--budget"); got != "probes are paused because the --budget of epx run is spent" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestMeter_TheMessageNamesTheBudgetThatIsSpentNow(t *testing.T) {
 	metered(t, func(r *rig, m *meter) {
 		r.answerAll(bad(v1alpha1.ReasonTimeout))

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -43,6 +44,7 @@ func functions() template.FuncMap {
 		"cost":      cost,
 		"price":     price,
 		"responded": diagnosis.Responded,
+		"isFlag":    isFlag,
 		"tries": func(r client.UsageResults, failures int64) string {
 			return fmt.Sprintf("%.2f", float64(r.Tries)/float64(max(1, diagnosis.Responded(r, failures))))
 		},
@@ -158,3 +160,6 @@ func clipTo(text string, most int) string {
 	}
 	return strings.ToValidUTF8(text[:most], "") + "…"
 }
+
+// isFlag reports whether epx run has made the Site or the Budget with that name from a flag.
+func isFlag(name string) bool { return name == diagnosis.SiteOfRateFlags || name == budget.RunName }

@@ -213,6 +213,10 @@ func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {
 	x.shows("/", "Requests 140 7.1% failed · 14.3% blocked 0 open connections",
 		"Cost today 0.8200 Budget all: 12.0000 of 100 a month")
 
+	x.putBudget("--budget", v1alpha1.BudgetReasonAvailable,
+		v1alpha1.BudgetSpec{Period: "Run", MaxCost: "5"}, v1alpha1.BudgetStatus{SpentCost: "1"})
+	x.shows("/", "Cost today 0.8200 --budget: 1.0000 of 5 a run")
+
 	for _, path := range []string{"/", "/sites", "/principals", "/proxies/crawl/gate"} {
 		if strings.Contains(x.shows(path, "Requests"), "Connections") {
 			t.Errorf("%s calls requests connections", path)

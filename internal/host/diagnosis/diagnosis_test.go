@@ -292,6 +292,16 @@ func TestDescribe_AdvisesReplacingLimitedExitsOnlyWithAPool(t *testing.T) {
 	}
 }
 
+func TestDescribe_NamesTheRateFlagsInPlaceOfTheirSite(t *testing.T) {
+	row := client.ActivityRow{
+		UnappliedSites: []client.UnappliedSite{{Namespace: "default", Site: SiteOfRateFlags, Fields: []string{rateField}}},
+	}
+	got := Describe(&row, shorten).Summary()
+	if !strings.Contains(got, "--rate and --rate-per-exit count a tunnel as one request") || strings.Contains(got, "Site") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestDescribe_AdvisesNoExitsForALimitOnALogin(t *testing.T) {
 	row := client.ActivityRow{
 		Findings:  []client.SiteFinding{{Conclusion: "limits", Sign: "403", Login: true}},

@@ -25,8 +25,12 @@ func (d describer) uninspected() string {
 		if site.Passthrough {
 			remedy = "remove its passthrough, and " + remedy
 		}
-		name := d.shorten(site.Namespace + "/" + site.Site)
-		clauses = append(clauses, traffic+", so the Site "+name+" cannot apply "+strings.Join(fields, " or "), remedy)
+
+		effect := "the Site " + d.shorten(site.Namespace+"/"+site.Site) + " cannot apply " + strings.Join(fields, " or ")
+		if site.Site == SiteOfRateFlags {
+			effect = "--rate and --rate-per-exit count a tunnel as one request"
+		}
+		clauses = append(clauses, traffic+", so "+effect, remedy)
 	}
 	return join(clauses...)
 }

@@ -2,12 +2,13 @@ package run
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
@@ -15,7 +16,7 @@ import (
 
 // checkCommand rejects arguments that do not begin with a command, but with an input that belongs
 // after a flag. Its errors quote nothing, because a proxy or a list's URL can hold a password.
-func checkCommand(_ *cobra.Command, args []string) error {
+func checkCommand(args []string) error {
 	if len(args) == 0 {
 		return errors.New("the command to run is missing; put it last, as in -- scrapy crawl shop")
 	}
@@ -40,6 +41,42 @@ func checkCommand(_ *cobra.Command, args []string) error {
 		return errors.New("a file with objects belongs after -f, as in epx run -f FILE -- scrapy crawl shop")
 	case mayBeList:
 		return errors.New("a list of proxies belongs after --proxies, as in epx run --proxies list.txt -- scrapy crawl shop")
+	}
+	return nil
+}
+
+var booleanValues = []string{"true", "false", "yes", "no", "on", "off", "1", "0"}
+
+// checkBooleanFlag rejects a command that was meant as the value of the boolean flag before it.
+// Otherwise --inspect true -- COMMAND would run the program true, and succeed. typed is the whole
+// command line, which ends with command.
+func checkBooleanFlag(flags *pflag.FlagSet, typed, command []string) error {
+	before := len(typed) - len(command) - 1
+	if len(command) < 2 || before < 0 {
+		return nil
+	}
+	flag := lookupTyped(flags, typed[before])
+	if flag == nil || !flag.Changed || flag.NoOptDefVal != "true" {
+		return nil
+	}
+
+	// Any other program may have a -- among its own arguments.
+	isBoolean := slices.Contains(booleanValues, strings.ToLower(command[0]))
+	isOtherValue := strings.HasPrefix(command[1], "-") && slices.Contains(command, "--") &&
+		child.Find(command[0]) != nil
+	if !isBoolean && !isOtherValue {
+		return nil
+	}
+	return fmt.Errorf("--%s takes no separate value; give it alone, or as --%[1]s=true or --%[1]s=false", flag.Name)
+}
+
+// lookupTyped returns the flag that argument names without a value, or nil.
+func lookupTyped(flags *pflag.FlagSet, argument string) *pflag.Flag {
+	if name, isLong := strings.CutPrefix(argument, "--"); isLong {
+		return flags.Lookup(name)
+	}
+	if shorthand, isShort := strings.CutPrefix(argument, "-"); isShort && len(shorthand) == 1 {
+		return flags.ShorthandLookup(shorthand)
 	}
 	return nil
 }

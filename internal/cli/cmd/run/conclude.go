@@ -125,7 +125,9 @@ func (j *jobFlags) shortfall(d *summary.Document, uncounted uncountedPages) (_ s
 func (o *Options) publish(ctx context.Context, d *summary.Document, failure error) error {
 	note := func(message string) {
 		d.AddMessages(message)
-		if !o.printsDocument() {
+		// The gateway has reported a failing --via proxy while the run waited for its proxies.
+		isRepeated := o.lastNotice.Load() == "epx: "+message
+		if !o.printsDocument() && !isRepeated {
 			fmt.Fprintln(o.Notes, "epx:", message)
 		}
 	}
@@ -140,7 +142,8 @@ func (o *Options) publish(ctx context.Context, d *summary.Document, failure erro
 	if o.job.summaryFile != "" {
 		if err := d.WriteFile(o.job.summaryFile); err != nil {
 			d.ExitCode = cmp.Or(d.ExitCode, exit.Failed)
-			note("could not write the summary: " + output.Printable(err.Error(), ""))
+			_, message := exit.Explain(ctx, err)
+			note("could not write the summary: " + message)
 		}
 	}
 

@@ -79,7 +79,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	o.announceLimits()
 	err = explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route)
 	if instance.HasSpentRunBudget() {
-		return errSpentByProbes
+		return o.spentByProbes()
 	}
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (o *Options) startEmbedded(
 		GatewayMetrics: o.metricsListen.String(),
 		Hooks:          hooks,
 		Authority:      func() *authority.Authority { return ca },
-		Notify:         func(text string) { fmt.Fprintln(o.Notes, output.Printable(text, "")) },
+		Notify:         o.notify,
 	})
 	if err != nil {
 		return nil, nil, err
@@ -168,6 +168,13 @@ func (o *Options) startEmbedded(
 		return nil, nil, err
 	}
 	return instance, o.Installation.Embedded(instance.Client, instance.API), nil
+}
+
+// notify prints a line of the embedded gateway.
+func (o *Options) notify(text string) {
+	line := output.Printable(text, "")
+	o.lastNotice.Store(line)
+	fmt.Fprintln(o.Notes, line)
 }
 
 // explainWait adds the remedy to an error of AwaitProxies.

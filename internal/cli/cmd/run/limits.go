@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -16,9 +15,6 @@ import (
 
 // budgetPoll is short, because a crawler uses up its URLs on the gateway's refusals until it is stopped.
 const budgetPoll = 50 * time.Millisecond
-
-var errSpentByProbes = exit.WithCode(exit.BudgetSpent,
-	errors.New("the health checks have spent all of --budget, so the command was not started"))
 
 // announceLimits says what --rate and --budget mean where a user may expect something else.
 func (o *Options) announceLimits() {
@@ -38,6 +34,13 @@ func (o *Options) describeBudget() string {
 		return "a cost of " + string(limit.MaxCost)
 	}
 	return "a volume of " + string(limit.MaxBytes) + "B"
+}
+
+// spentByProbes returns the error for a run whose first health checks have spent --budget.
+func (o *Options) spentByProbes() error {
+	return exit.WithCode(exit.BudgetSpent, fmt.Errorf(
+		"the health checks have spent all of --budget, %s, so the command was not started, and the summary counts no cost or bytes",
+		o.describeBudget()))
 }
 
 // enforceBudget stops the command once --budget is spent. It does so until stop is called, whatever

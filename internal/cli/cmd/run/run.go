@@ -3,7 +3,9 @@
 package run
 
 import (
+	"cmp"
 	"context"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -28,6 +30,8 @@ type Options struct {
 	job     jobFlags
 	// metricsListen is the address of the embedded gateway's metrics, if any.
 	metricsListen cmdline.Address
+	// lastNotice is the last line that the embedded gateway has printed, as a string.
+	lastNotice atomic.Value
 }
 
 // flagGroups are the sections of the help. The list's section takes the rest, because other
@@ -75,7 +79,9 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
   epx run --inspect --max-lost 1% --give-up-after 5m -- scrapy crawl shop
   epx run --attr country=de -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
-		Args: checkCommand,
+		Args: func(cmd *cobra.Command, args []string) error {
+			return cmp.Or(checkCommand(args), checkBooleanFlag(cmd.Flags(), f.Program.Args, args))
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.given = cmd.Flags().Changed
 			o.command = args

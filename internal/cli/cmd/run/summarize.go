@@ -13,10 +13,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/apiobjects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
@@ -190,7 +190,7 @@ func summarizeBudgets(ctx context.Context, in *factory.Installation, c *client.C
 		b := &budgets[i]
 		spent, share := report.Spending(b)
 		limit := pricing.LimitOf(&b.Spec)
-		if b.Name == listflags.BudgetName {
+		if b.Name == budget.RunName {
 			fmt.Fprintf(w, "epx: the run has spent %s of its --budget\n", share)
 		} else {
 			fmt.Fprintf(w,
@@ -199,7 +199,7 @@ func summarizeBudgets(ctx context.Context, in *factory.Installation, c *client.C
 		}
 		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionEffective); c != nil &&
 			c.Status == metav1.ConditionFalse {
-			fmt.Fprintf(w, "epx: budget %s: %s\n", in.DisplayName(b.Namespace, b.Name), output.Printable(c.Message, ""))
+			fmt.Fprintf(w, "epx: %s: %s\n", report.BudgetName(in, b), output.Printable(c.Message, ""))
 		}
 	}
 	return err

@@ -204,15 +204,19 @@ func accountExhausted(reason string) *message.Failure {
 const CodeBudgetExhausted = "budget_exhausted"
 
 func budgetExhausted(b accounting.BudgetStatus) *message.Failure {
-	name := b.Spec.Namespace + "/" + b.Spec.Name
+	name := "the Budget " + b.Spec.Namespace + "/" + b.Spec.Name
+	if b.Spec.Period == budget.Run {
+		name = "the --budget of epx run"
+	}
+
 	switch b.State {
 	case budget.Withheld:
-		return retryLater(CodeBudgetExhausted, "the rest of the Budget "+name+
+		return retryLater(CodeBudgetExhausted, "the rest of "+name+
 			" is reserved for a gateway that has stopped reporting, for at most five minutes")
 	case budget.Spent:
-		text := "the --budget of epx run is spent; it does not refill"
+		text := name + " is spent; it does not refill"
 		if end, refills := b.Spec.Period.Refill(b.At); refills {
-			text = "the Budget " + name + " is spent; it refills at " +
+			text = name + " is spent; it refills at " +
 				end.Format(time.RFC3339) + ", or when its limit is raised"
 		}
 		return &message.Failure{
@@ -222,7 +226,7 @@ func budgetExhausted(b accounting.BudgetStatus) *message.Failure {
 			RetryAfter: 60,
 		}
 	default:
-		return retryLater(CodeBudgetExhausted, "the gateway has used its part of the Budget "+
+		return retryLater(CodeBudgetExhausted, "the gateway has used its part of "+
 			name+", and gets no more while the operator or its lease store is unavailable")
 	}
 }

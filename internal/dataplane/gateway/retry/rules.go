@@ -29,8 +29,8 @@ const (
 	retryLastAfterLimit Rule = "Retry/last-try-after-limit"
 	// The URL or chance is to blame. The try counts, and the next follows after a short pause.
 	retryMayBeChance Rule = "Retry/may-be-chance"
-	// The request has used up its tries, but gets another after a pause. Several recent tries at
-	// this site were rejected, which can include its own, or its exit may have met a limit.
+	// The request has used up its tries, but gets another after a pause. Several recent requests to
+	// this site were rejected, retries have helped there, or its exit may have met a limit.
 	retryExtraTry Rule = "Retry/extra-try"
 	// The URL seems forbidden, or the cause is unknown. The try counts, and another exit is tried.
 	retryURLMayBeForbidden Rule = "Retry/url-may-be-forbidden"
@@ -46,7 +46,8 @@ const (
 	// tier.
 	retrySessionMovesUp Rule = "Retry/session-moves-up"
 	// The exits so far were rejected or could not connect, and the site may accept only a few
-	// addresses. The request goes on through up to 20 further exits, beyond its usual tries.
+	// addresses. The request gets up to 20 tries beyond its usual ones, each through another exit.
+	// After `Retry/failed-exits-again`, these are the exits that could not connect before.
 	retryUnseenExit Rule = "Retry/unseen-exit"
 	// The URL looks signed for an address, so it is tried through the exit that last served the
 	// client's connection.
