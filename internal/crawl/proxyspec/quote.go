@@ -91,15 +91,20 @@ func repeatsAny(word string, forms []string) bool {
 	}
 
 	for range maxDecodings {
-		word = percentEscape.ReplaceAllStringFunc(word, func(escape string) string {
-			decoded, _ := hex.DecodeString(escape[1:]) // The pattern admits only hexadecimal digits.
-			return string(decoded)
-		})
+		word = percentDecoded(word)
 		if containsAny(word, forms) {
 			return true
 		}
 	}
 	return false
+}
+
+// percentDecoded undoes one layer of percent-encoding, and keeps a % that begins no escape.
+func percentDecoded(text string) string {
+	return percentEscape.ReplaceAllStringFunc(text, func(escape string) string {
+		decoded, _ := hex.DecodeString(escape[1:]) // The pattern admits only hexadecimal digits.
+		return string(decoded)
+	})
 }
 
 func containsAny(word string, forms []string) bool {

@@ -267,12 +267,10 @@ func (t *Transport) sendOn(
 		req = http2.ForHTTP1(req)
 	}
 	hop := http1.Hop{Conn: conn.exclusive, Timeout: a.ResponseTimeout, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
-	if !viaTunnel {
-		hop.Proxy = true
-		hop.Authorization = a.Authorization
-		hop.Explain = (*exchange)(a).explain
+	if viaTunnel {
+		return http1.RoundTrip(ctx, req, hop)
 	}
-	return http1.RoundTrip(ctx, req, hop)
+	return a.forward(ctx, req, hop)
 }
 
 // exchange is a view of an Attempt whose request is being sent. It has the callbacks that the HTTP
@@ -292,22 +290,6 @@ func (x *exchange) Keep(conn *wire.Conn) {
 	if !x.User.Detach(func() { x.idle.put(&x.key, conn, usedOnce) }) {
 		conn.Cut()
 	}
-}
-
-// explain returns an error if the response to a plain request is the proxy's own.
-func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
-	if response.Status < http.StatusBadRequest {
-		return nil
-	}
-
-	err := x.Proxy.Explain(response, upstream.ErrorBody(conn, response))
-	if err == nil && upstream.SaysFull(response) {
-		return &upstream.RefusedError{Status: response.Status, Busy: true}
-	}
-	if err == nil && upstream.SaysUnroutable(response) {
-		return &upstream.RefusedError{Status: response.Status, Unroutable: true}
-	}
-	return err
 }
 
 // No standard assigns the statuses in this range, and proxies use them for their own errors.
