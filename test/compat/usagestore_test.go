@@ -42,7 +42,8 @@ type usageStore struct {
 	t              *testing.T
 	clock          *clocktesting.FakeClock
 	daily, monthly *budget.Spec
-	// perRequest covers requests that the vendor may not bill.
+	// perRequest is the Budget that also counts the price of requests whose responses are pending,
+	// although the vendor might not bill them.
 	perRequest *budget.Spec
 	stop       func()
 }

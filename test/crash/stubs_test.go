@@ -37,7 +37,8 @@ type lookup struct{ h registry.Handle }
 func (l lookup) Lookup(string) (registry.Handle, bool) { return l.h, true }
 func (l lookup) All() []registry.Handle                { return []registry.Handle{l.h} }
 
-// observer lists the instances on every call, so its list is never stale.
+// observer lists the instances on every call of Strays, so its list is as fresh as the backend's,
+// which can lag.
 type observer struct {
 	w *world
 	p provider.Provider

@@ -24,7 +24,8 @@ type truth struct {
 	noise              string
 	// outage is for a time in which nobody gets a page, and hopeless for a host that never serves one.
 	outage, hopeless string
-	// lacksControl says that the crawl's pages may be unfit for control requests.
+	// lacksControl says that the requests have cookies or personal data, so the gateway may have no
+	// page to fetch again as a test of an exit. Advice to set controlPath is then justified.
 	lacksControl bool
 }
 

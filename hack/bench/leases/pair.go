@@ -58,8 +58,8 @@ func startPair(ctx context.Context) (*apiPair, error) {
 	}
 	p := &apiPair{process: process}
 
-	// The setup has its own generator, because an API may close its idle connections before the
-	// first turn.
+	// The setup has its own load generator, because an API may close its idle connections before
+	// the first turn.
 	setup, err := start(ctx, "load")
 	if err != nil {
 		return nil, err

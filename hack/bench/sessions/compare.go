@@ -18,7 +18,7 @@ const timeout = 30 * time.Second
 type route struct {
 	// proxyOf returns the proxy of the session with a number, which counts from 1.
 	proxyOf func(number int) *url.URL
-	// gatewayCA is in PEM form. It is empty for the peer.
+	// gatewayCA is the gateway's CA in PEM form. It is empty for the peer, which has no gateway.
 	gatewayCA []byte
 	sessions  atomic.Int64
 }
