@@ -42,8 +42,8 @@ func TestJSON(t *testing.T) {
 	}
 }
 
-// TestYAML checks that every YAML block can be parsed and used. It builds each provider
-// configuration, loads each token file, and applies each manifest to a real API server.
+// TestYAML checks that every YAML block can be parsed. It also builds each provider configuration,
+// loads each token file, and has a real API server validate each manifest outside foreignGroups.
 func TestYAML(t *testing.T) {
 	configs, tokens, manifests := 0, 0, 0
 	for _, p := range pages(t) {

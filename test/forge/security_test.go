@@ -39,7 +39,8 @@ func allTests(t *testing.T) map[string][]string {
 }
 
 // TestWhatIsPromisedIsThere checks the pages from which users decide whether to trust a release.
-// Everything that they name must exist in the repository.
+// The tests, rules, make targets, paths and relative links that they name must exist in the
+// repository. Flags are checked only in the threat model.
 func TestWhatIsPromisedIsThere(t *testing.T) {
 	tests, flags, rules, makefile := allTests(t), read(t, "docs/reference/flags.md"), read(t, "docs/reference/guarantees.md"), read(t, "Makefile")
 	epx := read(t, "docs/reference/epx.md")
