@@ -29,8 +29,8 @@ func (x *secretsWorld) checkOutput(leader, standby *operatorProcess) {
 	x.checkLogLevels(leader, standby)
 }
 
-// checkLogLevels checks that the leader has logged at each verbosity, and that only the traced
-// leader has logged trace IDs.
+// checkLogLevels checks that the leader has logged at the verbosities 0, 1, 2 and 5, and that only
+// the traced leader has logged trace IDs.
 func (x *secretsWorld) checkLogLevels(leader, standby *operatorProcess) {
 	t := x.T
 	lines, _ := leader.lines()

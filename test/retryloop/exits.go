@@ -36,7 +36,8 @@ type exits struct {
 
 type exit struct {
 	number int
-	// cooldown is the length of the latest cooldown. It doubles with each failure.
+	// cooldown is the latest backoff time, which doubles with each cooldown up to longestCooldown.
+	// A Retry-After overrides it in readyAt.
 	cooldown time.Duration
 	readyAt  time.Time
 }

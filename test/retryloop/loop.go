@@ -125,8 +125,8 @@ func (l *Loop) Progress() Progress {
 	return p
 }
 
-// nextPage takes the next page from the queue. If the queue is empty, the client may end, because a
-// page that fails later is retried by the client that tried it.
+// nextPage takes the next page from the queue. If the queue is empty, the client may end. A page
+// that fails later is not stranded, because the client that requeues it is still running.
 func (l *Loop) nextPage() (p page, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 )
 
 // waitsFor returns a test for whether a Proxy has no address, and its Provisioned condition has the
-// given reason and message.
+// given reason and a message that contains says.
 func waitsFor(reason, says string) func(*v1alpha1.Proxy) bool {
 	return func(p *v1alpha1.Proxy) bool {
 		c := provisioned(p)
