@@ -262,8 +262,8 @@ haproxy: |
 keepUp: true
 bounds: {seconds: 300, rejected: .inf, bought: 2}
 ---
-# In the next three rows, HAProxy counts the requests until a ban. The other ban rows use limit_req,
-# which still lets one request a minute through, as a slow limit would.
+# In the next three rows, HAProxy counts the requests until a ban. The ban_ rows further up use
+# limit_req, which still lets one request a minute through, as a slow limit would.
 name: ban_429
 pages: 300
 haproxy: |

@@ -9,7 +9,8 @@ import (
 
 var two = Config{Dir: "/tmp/epx-hypervisor-1", Logs: "/logs", Hosts: 2, Command: []string{"true"}}
 
-// TestHostsShareNothing checks that two hosts differ in every name, address, path and configuration.
+// TestHostsShareNothing checks that two hosts differ in the names, addresses, paths and
+// configuration files that each must have for itself.
 func TestHostsShareNothing(t *testing.T) {
 	a, b := two.host(1), two.host(2)
 	for what, pair := range map[string][2]string{

@@ -41,8 +41,8 @@ var options = []string{
 //go:embed all:files
 var files embed.FS
 
-// Recipe returns a hash of the image's content and build settings. It does not cover the packages'
-// versions.
+// Recipe returns a hash of the inputs of the image: the names of the packages, the embedded files
+// and the build settings. It does not cover the packages' versions.
 func Recipe() (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, suite, Nameserver, diskSize, strings.Join(packages, " "), strings.Join(options, " "), strings.Join(modules, " "), strings.Join(makeFilesystem("", ""), " "))
