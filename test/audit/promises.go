@@ -292,8 +292,9 @@ func (c *crawl) checkRate(name string, visits []*Visit, interval time.Duration, 
 	}
 }
 
-// maxTriesBinds checks that no URL got more tries than maxTries. It needs flawless proxies, because
-// a site cannot see that its response was lost.
+// maxTriesBinds checks that no request for a URL that always fails got more than maxTries tries
+// through exits that work. It needs flawless proxies, because a site cannot see that its response
+// was lost.
 func (c *crawl) maxTriesBinds(breach report) {
 	if c.MaxTries == 0 || !c.FlawlessProxies {
 		return

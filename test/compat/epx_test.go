@@ -82,8 +82,8 @@ func epxCommands(*testing.T) (out []string) {
 	return out
 }
 
-// serveAPI points epx at a real API server, which has the leases of the samples, a failed probe,
-// some usage and a CA.
+// serveAPI serves the operator's real HTTP API, and points epx at it. The API has the leases of the
+// samples, a failed probe, some usage and a CA.
 func serveAPI(t *testing.T) {
 	l := startLedger(t, nil, 0)
 	l.fill()

@@ -122,7 +122,8 @@ type world struct {
 	released   error  // set if the finalizer was removed while an instance existed
 	version    string // the object's resourceVersion after the last reconcile
 	// proved maps each subject to the instance that last passed a probe for it. falseClaim is the
-	// first false statement that was seen, such as an unjustified Ready condition.
+	// first false statement that was seen, such as an unjustified Ready condition. On KVM, it also
+	// records volumes without a domain, and a call that has changed another attempt.
 	proved     map[fleet.Subject]string
 	falseClaim error
 	// depose names the effect during which another operator takes over, or is "" for none.
