@@ -157,3 +157,32 @@ epx status; echo ----; epx top`
 		t.Errorf("the site is blamed, or the vendor is quoted:\n%s", all)
 	}
 }
+
+func TestRefusal_RunNamesASiteThatTheProxiesRefuse(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	for _, status := range []int{http.StatusPaymentRequired, http.StatusForbidden} {
+		var refusals atomic.Int32
+		vendor := servers.Site(t, servers.AnyPort, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodConnect:
+				w.Header().Set("X-Error", "zzz")
+				w.WriteHeader(status)
+				refusals.Add(1)
+			case r.URL.Path == "/refusals":
+				fmt.Fprint(w, refusals.Load())
+			}
+		})
+		list := writeFile(t, t.TempDir(), "list.txt", vendor+"\n")
+
+		// The request may wait for another exit, so the client gives up soon after the refusal.
+		script := `until curl -s -m 1 https://shop.test/; curl -s --noproxy '*' ` + vendor + `/refusals | grep -q '[1-9]'; do :; done`
+		out, err := newJobRig(t, nil).epx(t.Context(), "run", "--proxies", list, "--probe-url=http://probe.test/",
+			"--", "sh", "-c", script).CombinedOutput()
+
+		want := fmt.Sprintf("epx: the proxies refuse shop.test with status %d; epx check LIST https://shop.test/ shows", status)
+		if !strings.Contains(string(out), want) || strings.Contains(string(out), "zzz") {
+			t.Errorf("want %q and no quote, but got %v and\n%s", want, err, out)
+		}
+	}
+}

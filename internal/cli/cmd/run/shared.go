@@ -201,7 +201,7 @@ func (o *Options) summarizeShared(
 	d.SetFindings(&client.SiteStatus{}, &status)
 
 	for _, line := range append(f.failures.Trouble().Lines(status.ProxyFindings),
-		diagnosis.NeverServed(status.Findings), diagnosis.NeedsSession(status.Findings)) {
+		diagnosis.NeverServed(status.Findings), diagnosis.NeedsSession(status.Findings), f.w.monitor.RefusalAdvice()) {
 		if line != "" {
 			fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
 		}

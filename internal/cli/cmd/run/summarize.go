@@ -80,6 +80,7 @@ func (o *Options) summarize(
 	needsSession := cmp.Or(w.monitor.SessionAdvice(), diagnosis.NeedsSession(found.Findings))
 	for _, line := range []string{
 		diagnosis.NeverServed(found.Findings), diagnosis.SessionMoves(found.SessionMoves), needsSession,
+		w.monitor.RefusalAdvice(),
 	} {
 		if line != "" {
 			trouble = append(trouble, line)

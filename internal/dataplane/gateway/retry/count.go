@@ -1,11 +1,14 @@
 package retry
 
 import (
+	"net/http"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
@@ -114,6 +117,21 @@ func (r *run) recordRule(kind Kind, a *Action) {
 		record.SetStopRule(string(a.Rule))
 	default:
 		record.AddNextRule(string(a.Rule))
+	}
+}
+
+// noteRefusal tells the request's epx run if the proxy has refused the tunnel for the last try, which
+// has failed with cause. A proxy that is only full does not count.
+func (r *run) noteRefusal(cause *message.Failure) {
+	switch f := r.last.Fault; {
+	case cause != failure.UpstreamRefused, f.Progress >= transport.Sent:
+	case f.Unpaid:
+		r.req.Tracked.RefusedByProxy(http.StatusPaymentRequired)
+	case f.Busy:
+	case f.SOCKS:
+		r.req.Tracked.RefusedByProxy(0)
+	default:
+		r.req.Tracked.RefusedByProxy(f.Status)
 	}
 }
 

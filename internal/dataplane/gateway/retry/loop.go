@@ -111,6 +111,7 @@ func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
 	case Failed, BrokenOff:
 		r.last.Close()
 		r.record(r.last, failedEnding(r.last, cause))
+		r.noteRefusal(cause)
 	case Rejected:
 		r.withhold()
 	case Opened: // the try only tested whether an exit reaches the site

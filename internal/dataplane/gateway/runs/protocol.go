@@ -81,6 +81,16 @@ type State struct {
 	Findings []FindingKey `json:"findings,omitempty"`
 	// BudgetRefusals has the first reasons for which Budgets have refused requests of this epx run.
 	BudgetRefusals []BudgetRefusal `json:"budgetRefusals,omitempty"`
+	// ProxyRefusal is the last refusal of a tunnel, unless its host has responded since.
+	ProxyRefusal ProxyRefusal `json:"proxyRefusal,omitzero"`
+}
+
+// ProxyRefusal describes a tunnel that a proxy has refused. It has none of the proxy's words, which
+// can hold another principal's URL.
+type ProxyRefusal struct {
+	Host string `json:"host"`
+	// Status is the proxy's HTTP status, or 0 if that is not known.
+	Status int `json:"status,omitzero"`
 }
 
 // BudgetRefusal counts the requests that a Budget has refused for the same reason.

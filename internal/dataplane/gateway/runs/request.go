@@ -124,8 +124,22 @@ func (r *Request) MarkUnknown(page *losses.UnknownPage) {
 // Respond notes that the head of the site's response has arrived, or that the tunnel is open.
 func (r *Request) Respond(e gatewayapi.Ending) {
 	verdict := r.verdictOn(e)
+
+	r.run.mu.Lock()
+	defer r.run.mu.Unlock()
+
 	if r.phase == waiting && (verdict == losses.Page || verdict == losses.Settled) {
-		r.run.update(func() { r.enterLocked(receiving) })
+		r.enterLocked(receiving)
+	}
+	if r.run.state.ProxyRefusal.Host == r.outcome.Host {
+		r.run.state.ProxyRefusal = ProxyRefusal{}
+	}
+}
+
+// RefusedByProxy notes that a proxy has refused the tunnel for a try. r can be nil.
+func (r *Request) RefusedByProxy(status int) {
+	if r != nil {
+		r.run.update(func() { r.run.state.ProxyRefusal = ProxyRefusal{Host: r.outcome.Host, Status: status} })
 	}
 }
 

@@ -30,6 +30,8 @@ type Fault struct {
 	// Busy says that Cause is Rejected, and that the proxy has rejected the connection because of
 	// its load.
 	Busy bool
+	// Unpaid says that Busy is set, and that the proxy has refused the tunnel with status 402.
+	Unpaid bool
 	// Status is the proxy's status if the cause is TunnelRefused.
 	Status int
 	// Vendor is the vendor's error if the cause is Explained.
@@ -147,6 +149,7 @@ func (a *Attempt) fault(err error) *Fault {
 	case errors.Is(err, upstream.ErrAuth), errors.Is(err, http1.ErrProxyRejected), isRefused && refused.Busy:
 		f.Cause = Rejected
 		f.Busy = isRefused && refused.Busy
+		f.Unpaid = f.Busy && refused.Status == http.StatusPaymentRequired
 	case isRefused && refused.Unroutable:
 		f.Cause = Unroutable
 	case isRefused:

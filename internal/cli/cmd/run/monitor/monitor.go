@@ -215,6 +215,9 @@ func (m *Monitor) reportStall(ctx context.Context, c *counts, news news, waited 
 		if failed := c[forwardproxy.GotError] - m.stall.errors; failed > 0 {
 			why += "; meanwhile " + output.Counted(int(failed), "request has", "requests have") + " ended with an error"
 		}
+		if refusal := m.awaitedRefusal(); refusal != "" {
+			why += "; " + refusal
+		}
 		if ctx.Err() == nil {
 			m.o.Say(fmt.Sprintf("no %s for %s: %s", missing, waited, why))
 		}
