@@ -31,7 +31,7 @@ func startFixedProxy(t *testing.T, password, response string) *replica {
 
 	r := newRig(t)
 	r.addProxy("a", func(p *fleet.Proxy) {
-		p.Endpoint.Port = int32(servers.Port(l))
+		p.Endpoint.Port = servers.Port(l)
 		p.Credentials = &provider.Credentials{Username: "alice", Password: password}
 	})
 	return r.startGateway()
