@@ -63,10 +63,11 @@ func partsOf(u *url.URL) urlParts {
 	if u.Scheme == "https" {
 		defaultPort = ":443"
 	}
+	host := strings.TrimSuffix(strings.ToLower(u.Host), ":") // An empty port means the default.
 
 	return urlParts{
 		scheme:   u.Scheme,
-		address:  strings.TrimSuffix(strings.ToLower(u.Host), defaultPort),
+		address:  strings.TrimSuffix(host, defaultPort),
 		path:     strings.TrimPrefix(u.Path, "/"), // An empty path means "/".
 		query:    u.RawQuery,
 		hasQuery: u.ForceQuery || u.RawQuery != "",

@@ -21,6 +21,7 @@ func TestOutcome_IsLostOnlyIfItIsRedirectedToTheSameURL(t *testing.T) {
 	}{
 		{"/b/c?d=1", "/b/c?d=1", Lost},
 		{"/b/c?d=1", "https://A:443/b/c?d=1#top", Lost},
+		{"/b/c?d=1", "https://a:/b/c?d=1", Lost},
 		{"/b/c?d=1", "//a/b/c?d=1", Lost},
 		{"/b/c?d=1", "../b/c?d=1", Lost},
 		{"/b/c?d=1", "?d=1", Lost},
