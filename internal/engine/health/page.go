@@ -27,7 +27,7 @@ var (
 	countryObjectFields = []string{"code", "isocode", "alpha2", "name"}
 	locationObjects     = []string{"location", "geo", "geolocation"}
 	// ownerObjects describe the owner of the network, who can be registered in another country.
-	ownerObjects = []string{"asn", "company", "abuse"}
+	ownerObjects = []string{"asn", "as", "autonomoussystem", "isp", "org", "organization", "company", "whois", "abuse"}
 )
 
 // ExitIn returns the caller's address from the body of a "what is my IP" service in canonical form,

@@ -57,6 +57,10 @@ var addressPages = map[string]struct {
 	"only the owner's country": {
 		page: `{"ip":"192.0.2.1","asn":{"country":"US"},"company":{"country":{"code":"US"}},"abuse":{"country":"US"}}`,
 	},
+	"other names for the owner": {
+		page: `{"ip":"192.0.2.1","isp":{"country":"US"},"as":{"country":"US"},"org":{"country":"US"},
+			"organization":{"country":"US"},"autonomous_system":{"country":"US"},"whois":{"country":"US"}}`,
+	},
 	"the top level wins": {
 		page:    `{"data":{"ip":"192.0.2.9"},"location":{"country":"NL"},"query":"192.0.2.1","country":"DE"}`,
 		country: "de",
