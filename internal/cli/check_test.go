@@ -158,6 +158,24 @@ func TestCheck_ShowsExits(t *testing.T) {
 	}})
 }
 
+func TestCheck_SaysThatAnExitIsUnconfirmedIfItsRepeatsAreRejected(t *testing.T) {
+	var requests atomic.Int32
+	check := checkCommand(t, "limited", func(w http.ResponseWriter, _, _ string) {
+		if requests.Add(1)%2 == 0 {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+		io.WriteString(w, "ip=192.0.2.1\nloc=DE\n")
+	})
+
+	runSteps(t, nil, []step{
+		{
+			check + " --observe-exit", 0,
+			`(?s)fixed exits: 0.*1 entry has no confirmed exit, because .* status 429.*192.0.2.1 +- +unconfirmed`,
+		},
+		{check + " --observe-exit -o json", 0, `"exitUnconfirmed": ?true`},
+	})
+}
+
 func TestCheck_RepeatsFailuresThatItsOwnLoadHasCaused(t *testing.T) {
 	const entries, triesPerProbe = 20, 3
 	var users strings.Builder

@@ -28,6 +28,18 @@ func exitIn(t *testing.T, country string, number int) string {
 	})
 }
 
+// limitedExit is like exitIn for a German exit, but responds with 429 after some requests.
+func limitedExit(t *testing.T, allowed int32) string {
+	var requests atomic.Int32
+	return exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) > allowed {
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		fmt.Fprint(w, "ip=192.0.2.11\nloc=DE\n")
+	})
+}
+
 // exitWith starts a proxy through which handler responds for every site, and returns its address.
 func exitWith(t *testing.T, handler http.HandlerFunc) string {
 	page := httptest.NewServer(handler)
@@ -54,14 +66,7 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 	owned := writeFile(t, r.dir, "owned.txt", exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"data":{"ip":"192.0.2.10","asn":{"country":"DE"},"location":{"country_code":"FR"}}}`)
 	}))
-	var requests atomic.Int32
-	limited := writeFile(t, r.dir, "limited.txt", exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
-		if requests.Add(1) > 1 {
-			w.WriteHeader(http.StatusTooManyRequests)
-			return
-		}
-		fmt.Fprint(w, "ip=192.0.2.11\nloc=DE\n")
-	}))
+	limited := writeFile(t, r.dir, "limited.txt", limitedExit(t, 1))
 	const probe, observe = "--probe-url=http://probe.test/", "--observe-exit"
 	run := func(list, script string, flags ...string) []string {
 		return slices.Concat([]string{"run", "--proxies", list, probe}, flags, []string{"--", "sh", "-c", script})
@@ -119,6 +124,52 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 		}
 	}
 	together(t, tests)
+}
+
+func TestRun_SaysHowManyProxiesHaveNoCountryAndWhy(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	r := newJobRig(t, nil)
+	var connections atomic.Int32
+	rotating := exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, "ip=198.51.100.%d\nloc=DE\n", connections.Add(1))
+	})
+	partly := writeFile(t, r.dir, "partly.txt", strings.Join([]string{
+		exitIn(t, "DE", 12), exitIn(t, "NL", 13), exitIn(t, "", 14),
+		limitedExit(t, 1), limitedExit(t, 1), limitedExit(t, 0), rotating,
+	}, "\n"))
+
+	cmd := r.epx(t.Context(), "run", "--proxies", partly, "--probe-url=http://probe.test/", "--observe-exit",
+		"--attr=country=de", "--", "cat")
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stderr, err := cmd.StderrPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	// A run may begin before a slow probe has ended, so the command lasts until the final count.
+	var notes strings.Builder
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		fmt.Fprintln(&notes, lines.Text())
+		if strings.HasSuffix(lines.Text(), " healthy") {
+			stdin.Close()
+		}
+	}
+
+	want := regexp.MustCompile(`1 of 1 proxy is healthy\n` +
+		`epx: 2 proxies have no confirmed country yet, because immediate repeats .* status 429.*\n` +
+		`epx: 1 proxy has no .* because of failed probes, .*429.*\n` +
+		`epx: 1 proxy has no .* because the address has changed between connections.*\n` +
+		`epx: 1 proxy has no .* because the probe URL names none`)
+	if err := cmd.Wait(); err != nil || !want.MatchString(notes.String()) {
+		t.Errorf("epx has ended with %v and printed:\n%s", err, &notes)
+	}
 }
 
 func TestServe_SaysWhatSaveAndATokenLeaveOut(t *testing.T) {

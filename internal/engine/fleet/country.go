@@ -7,13 +7,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// UnconfirmedCountry describes a country that does not count yet, because the connections that were to
-// confirm its address have failed.
+// UnconfirmedCountry says why a country that a probe has seen does not count.
 type UnconfirmedCountry struct {
-	// Seen says that there is such a country.
+	// Seen says that the connections that were to confirm its address have failed.
 	Seen bool
+	// Rotates says that they have shown another address.
+	Rotates bool
 	// Status is the HTTP status with which those connections were rejected, or 0.
 	Status int
+}
+
+// FailedRepeats says why an address is unconfirmed, and names the remedy. status is as in
+// UnconfirmedCountry.
+func FailedRepeats(status int) string {
+	cause := "failed"
+	if status != 0 {
+		cause = fmt.Sprintf("got the status %d", status)
+	}
+	return "immediate repeats of the probe " + cause + "; use a probe URL that allows four requests in a row for each proxy"
 }
 
 // ObservesCountry reports whether the probes of p read its country. One probe says nothing about
@@ -82,11 +93,5 @@ func unconfirmedHint(proxies []*Proxy) string {
 	if !seen {
 		return ""
 	}
-
-	cause := "failed"
-	if status != 0 {
-		cause = fmt.Sprintf("got the status %d", status)
-	}
-	return "an observed country is not confirmed yet, because immediate repeats of the probe " + cause +
-		"; use a probe URL that allows three requests in a row"
+	return "an observed country is not confirmed yet, because " + FailedRepeats(status)
 }

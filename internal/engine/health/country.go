@@ -8,19 +8,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// exitCheck is what further connections have shown about the address of a probe.
-type exitCheck uint8
-
-const (
-	// exitNotChecked says that no further connections were made.
-	exitNotChecked exitCheck = iota
-	exitConfirmed
-	// exitUnconfirmed says that the connections have failed, or have shown no comparable address.
-	exitUnconfirmed
-	// exitRotates says that they have shown another address.
-	exitRotates
-)
-
 // probeAndConfirm makes one probe. If that shows a country at a new address, further connections check
 // that they show the same address, because the endpoint may rotate without saying so. They are made
 // at once, so that the first Healthy verdict has the country, and share one timeout.
@@ -32,20 +19,8 @@ func (e *Engine) probeAndConfirm(ctx context.Context, j *job, t Target) Result {
 
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(t.Probe.Timeout, v1alpha1.DefaultProbeTimeout))
 	defer cancel()
-	confirmed, rotates := CompareExits(r.Exit, func() string {
-		again := e.probeOnce(ctx, j, t)
-		r.checkStatus = cmp.Or(r.checkStatus, again.unexpectedStatus)
-		return again.Exit
-	})
-
-	switch {
-	case rotates:
-		r.check = exitRotates
-	case confirmed:
-		r.check = exitConfirmed
-	default:
-		r.check = exitUnconfirmed
-	}
+	r.comparison = CompareExits(r, func() Result { return e.probeOnce(ctx, j, t) })
+	r.compared = true
 	return r
 }
 
@@ -57,6 +32,9 @@ type exitHistory struct {
 	lastIPv4, lastIPv6 string
 
 	rotates bool
+	// mayBeTimer says that only one check has shown another address, and in the same country, as when
+	// a sticky port's timer runs out during the check.
+	mayBeTimer bool
 	// sameCountry counts the probes in a row that have seen one country since the last check.
 	sameCountry int
 	// relapses counts how often a rotating endpoint has passed a check. Each time doubles the wait for
@@ -65,10 +43,10 @@ type exitHistory struct {
 }
 
 // needsCheck reports whether further connections must confirm exit. A rotating endpoint is checked
-// again now and then, because a sticky port's timer can have run out during the last check.
+// again now and then, because it can have become sticky, or a timer can have run out in each check.
 func (h *exitHistory) needsCheck(exit string) bool {
 	if h.rotates {
-		return h.sameCountry >= stableExit<<h.relapses
+		return h.mayBeTimer || h.sameCountry >= stableExit<<h.relapses
 	}
 	return h.isNew(exit)
 }
@@ -88,15 +66,16 @@ func (h *exitHistory) remember(exit string) {
 func (h *exitHistory) observe(r *Result, countryChanged, exitVaries bool) {
 	h.remember(r.Exit)
 	h.sameCountry++
-	if countryChanged || r.check != exitNotChecked {
+	if countryChanged || r.compared {
 		h.sameCountry = 0
 	}
 
 	switch {
-	case r.check == exitRotates:
+	case r.comparison.Rotates:
+		h.mayBeTimer = !h.rotates && r.comparison.sameCountry
 		h.rotates = true
-	case h.rotates && (r.check == exitConfirmed || !exitVaries):
-		h.rotates = false
+	case h.rotates && (r.comparison.Confirmed || !exitVaries):
+		h.rotates, h.mayBeTimer = false, false
 		h.relapses++
 	}
 }
@@ -132,14 +111,15 @@ func (t *countryTracker) observe(v *fleet.Verdict, r *Result) (changed bool) {
 	switch {
 	case t.exits.rotates: // One probe says nothing about the endpoint's other exits.
 		v.Country = ""
+		v.Unconfirmed.Rotates = true
 	case r.Country == "":
 		if isNewExit && v.ExitVaries { // The last country was that of another address.
 			v.Country = ""
 		}
-	case r.check == exitUnconfirmed && t.country != v.Country:
+	case r.compared && r.comparison.IsInconclusive() && t.country != v.Country:
 		// One connection is too little to give a proxy a country, but enough to take one away.
 		v.Country = ""
-		v.Unconfirmed = fleet.UnconfirmedCountry{Seen: true, Status: r.checkStatus}
+		v.Unconfirmed = fleet.UnconfirmedCountry{Seen: true, Status: r.comparison.Status}
 	default:
 		v.Country = t.country
 	}

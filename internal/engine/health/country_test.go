@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
 	"testing"
@@ -22,29 +23,39 @@ func pageOf(exit, country string) Result {
 func TestCountry_CountsOnceAnotherConnectionShowsTheSameAddress(t *testing.T) {
 	german, american := pageOf("192.0.2.1", "de"), pageOf("192.0.2.2", "us")
 	moved, ipv6 := pageOf("192.0.2.3", "de"), pageOf("2001:db8::1", "de")
-	failed := bad(v1alpha1.ReasonTimeout)
+	failed, limited := bad(v1alpha1.ReasonTimeout), bad(v1alpha1.ReasonUnexpectedStatus)
+	limited.unexpectedStatus = http.StatusTooManyRequests
+	checked := func(r Result) []Result { return []Result{r, r, r, r} }
+	unconfirmed := func(r Result) []Result { return []Result{r, failed, failed, failed} }
+
 	for name, c := range map[string]struct {
 		// rounds has the results of the connections that each regular probe must make.
 		rounds   [][]Result
 		restarts bool
 		want     string
 	}{
-		"a fixed exit":       {rounds: [][]Result{{german, german, german}, {german}}, want: "de"},
-		"one failure":        {rounds: [][]Result{{german, failed, german}}, want: "de"},
-		"IPv4 and IPv6":      {rounds: [][]Result{{german, pageOf("2001:db8::1", "de"), german}}, want: "de"},
+		"a fixed exit":       {rounds: [][]Result{checked(german), {german}}, want: "de"},
+		"one failure":        {rounds: [][]Result{{german, failed, german, german}}, want: "de"},
+		"IPv4 and IPv6":      {rounds: [][]Result{{german, ipv6, german, ipv6}}, want: "de"},
 		"it rotates":         {rounds: [][]Result{{german, american}, {german}, {german}}},
-		"it rotates at last": {rounds: [][]Result{{german, german, american}}},
-		"no confirmation":    {rounds: [][]Result{{german, failed, failed}}},
-		"a later one":        {rounds: [][]Result{{german, failed, failed}, {german}}, want: "de"},
+		"it rotates at last": {rounds: [][]Result{{german, german, german, american}}},
+		"no confirmation":    {rounds: [][]Result{unconfirmed(german)}},
+		"a later one":        {rounds: [][]Result{unconfirmed(german), {german}}, want: "de"},
+		"a rate limit":       {rounds: [][]Result{{german, limited}}},
 		"no country":         {rounds: [][]Result{{pageOf("192.0.2.1", "")}}},
-		"a new address":      {rounds: [][]Result{{german, german, german}, {moved, moved, moved}, {moved}}, want: "de"},
+		"a new address":      {rounds: [][]Result{checked(german), checked(moved), {moved}}, want: "de"},
 		"each family once": {
-			rounds: [][]Result{{german, german, german}, {ipv6, ipv6, ipv6}, {german}, {ipv6}, {german}}, want: "de",
+			rounds: [][]Result{checked(german), checked(ipv6), {german}, {ipv6}, {german}}, want: "de",
 		},
-		"it begins to rotate":    {rounds: [][]Result{{german, german, german}, {moved, german}}},
-		"an unconfirmed address": {rounds: [][]Result{{german, german, german}, {moved, failed, failed}}, want: "de"},
-		"an unconfirmed move":    {rounds: [][]Result{{german, german, german}, {american, failed, failed}}},
-		"a stored verdict":       {rounds: [][]Result{{german}}, restarts: true, want: "de"},
+		"a timer runs out during the check": {rounds: [][]Result{{german, moved}, checked(moved), {moved}}, want: "de"},
+		"the second check is rejected": {
+			rounds: [][]Result{{german, moved}, {moved, limited}, checked(moved)}, want: "de",
+		},
+		"it rotates within a country": {rounds: [][]Result{{german, moved}, {german, moved}, {german}, {german}}},
+		"it begins to rotate":         {rounds: [][]Result{checked(german), {moved, german}}},
+		"an unconfirmed address":      {rounds: [][]Result{checked(german), unconfirmed(moved)}, want: "de"},
+		"an unconfirmed move":         {rounds: [][]Result{checked(german), unconfirmed(american)}},
+		"a stored verdict":            {rounds: [][]Result{{german}}, restarts: true, want: "de"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			underTest(t, nil, func(r *rig) {
@@ -136,8 +147,8 @@ func observing(endpoint fleet.Endpoint) func(*fleet.Proxy) {
 func TestObservedCountry_FollowsAnExitOverRealConnections(t *testing.T) {
 	const connections = 60
 	trace := func(host int, country string) string { return fmt.Sprintf("ip=192.0.2.%d\nloc=%s\n", host, country) }
-	// A sticky address lasts for a probe, its two confirmations and one more probe.
-	sticky := func(connection int) int { return 1 + connection/4 }
+	// A sticky address lasts for a probe, its three confirmations and one more probe.
+	sticky := func(connection int) int { return 1 + connection/5 }
 
 	for name, c := range map[string]struct {
 		page func(connection int) string
@@ -150,20 +161,20 @@ func TestObservedCountry_FollowsAnExitOverRealConnections(t *testing.T) {
 			[]string{"", "de"},
 		},
 		"a timer, and then another country": {
-			func(n int) string { return trace(sticky(n), []string{"DE", "NL"}[min(n/32, 1)]) },
+			func(n int) string { return trace(sticky(n), []string{"DE", "NL"}[min(n/30, 1)]) },
 			[]string{"", "de", "nl"},
 		},
 		"a timer with changing countries": {
-			func(n int) string { return trace(sticky(n), []string{"DE", "NL"}[n/4%2]) },
+			func(n int) string { return trace(sticky(n), []string{"DE", "NL"}[n/5%2]) },
 			[]string{"", "de", "nl", "de", ""},
 		},
 		"a timer that runs out during the first check": {
-			func(n int) string { return trace(sticky(n+3), "DE") }, []string{"", "de"},
+			func(n int) string { return trace(sticky(n+4), "DE") }, []string{"", "de"},
 		},
 		"a rotating endpoint":              {func(n int) string { return trace(1+n, "DE") }, []string{""}},
 		"a rotation between two addresses": {func(n int) string { return trace(1+n%2, "DE") }, []string{""}},
 		"a timer, and then a rotation": {
-			func(n int) string { return trace(max(sticky(n), n/32*n), "DE") }, []string{"", "de", ""},
+			func(n int) string { return trace(max(sticky(n), n/30*n), "DE") }, []string{"", "de", ""},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,8 @@
 package health
 
 import (
+	"cmp"
+	"net/http"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -14,30 +16,53 @@ const (
 	// the same for stableExit probes in between.
 	maxExitChanges = 3
 	stableExit     = 20
-	// exitSamples is over how many connections CompareExits compares a proxy's exit.
-	exitSamples = 3
+	// exitSamples is over how many connections CompareExits compares a proxy's exit. An endpoint that
+	// picks one of three exits at random passes once in 27 times. Each further connection would delay
+	// the first verdict, and count against the rate limit of the probe URL.
+	exitSamples = 4
 )
 
-// CompareExits reports whether further connections show an exit again, and whether they show another
-// one. probe returns the exit of a new connection, or "". A fixed proxy can have one IPv4 and one
-// IPv6 address.
-func CompareExits(first string, probe func() string) (confirmed, rotates bool) {
-	byFamily := map[bool]string{isIPv6(first): first}
+// ExitComparison is what further connections have shown about the exit of a probe. If neither
+// Confirmed nor Rotates is set, they have failed or have shown no comparable address.
+type ExitComparison struct {
+	// Confirmed says that they have shown the same address again, and no other.
+	Confirmed bool
+	// Rotates says that they have shown another address.
+	Rotates bool
+	// Status is the first HTTP status with which one of them was rejected, or 0.
+	Status int
+
+	// sameCountry says that the other address is in the country of the first.
+	sameCountry bool
+}
+
+// CompareExits compares the exit of first with those of further connections, which probe makes. A
+// fixed proxy can have one IPv4 and one IPv6 address. A 429 ends the comparison.
+func CompareExits(first Result, probe func() Result) ExitComparison {
+	var c ExitComparison
+	byFamily := map[bool]string{isIPv6(first.Exit): first.Exit}
 	for range exitSamples - 1 {
-		exit := probe()
-		if exit == "" {
+		r := probe()
+		c.Status = cmp.Or(c.Status, r.unexpectedStatus)
+		if r.unexpectedStatus == http.StatusTooManyRequests {
+			break
+		}
+		if r.Exit == "" {
 			continue
 		}
 
-		earlier, seen := byFamily[isIPv6(exit)]
-		if seen && earlier != exit {
-			return false, true
+		earlier, seen := byFamily[isIPv6(r.Exit)]
+		if seen && earlier != r.Exit {
+			return ExitComparison{Rotates: true, sameCountry: r.Country == first.Country}
 		}
-		confirmed = confirmed || seen
-		byFamily[isIPv6(exit)] = exit
+		c.Confirmed = c.Confirmed || seen
+		byFamily[isIPv6(r.Exit)] = r.Exit
 	}
-	return confirmed, false
+	return c
 }
+
+// IsInconclusive reports whether the exit has been shown neither to stay nor to rotate.
+func (c ExitComparison) IsInconclusive() bool { return !c.Confirmed && !c.Rotates }
 
 func isIPv6(address string) bool { return strings.Contains(address, ":") }
 
@@ -103,7 +128,7 @@ func (e *Engine) followExit(st *state, r Result) (changed bool) {
 		v.Message, v.At, changed = r.Message, e.opts.Clock.Now(), true
 	}
 
-	if r.check == exitRotates {
+	if r.comparison.Rotates {
 		st.exit.changes = maxExitChanges
 	}
 	exitChanged := r.Exit != "" && st.exit.observe(v, r.Exit)

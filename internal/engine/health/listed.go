@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
@@ -38,7 +39,10 @@ func (p *TunnelProber) tryConnections(
 
 // mayBeChance reports whether another connection to the same proxy is worth trying. Most entries of a
 // free list cannot be reached at all, and a probe URL that limits its rate must not get more requests.
-func (f *failure) mayBeChance() bool { return f.dependsOnExit() && !f.atProxy && !f.targetRefused }
+func (f *failure) mayBeChance() bool {
+	isLimited := f.targetRefused || f.unexpectedStatus == http.StatusTooManyRequests
+	return f.dependsOnExit() && !f.atProxy && !isLimited
+}
 
 // listedDelay adjusts d, the time until the next probe of an imported list's entry. The entries get
 // their first probes together. Later probes are spread out, because a vendor may limit the

@@ -109,3 +109,15 @@ func TestListed_ItsUserIsToldOfNoProxyObject(t *testing.T) {
 		t.Errorf("the message is %q", r.Message)
 	}
 }
+
+func TestListed_AProbeDoesNotRepeatAPlainRequestAfterA429(t *testing.T) {
+	var tries atomic.Int32
+	p := proxy("a", inList, observing(serve(t, func(c net.Conn) {
+		tries.Add(1)
+		says("HTTP/1.1 429 No\r\n\r\n")(c)
+	})))
+
+	if r := NewProber(ProberOptions{}).Probe(t.Context(), TargetOf(p)); r.OK || tries.Load() != 1 {
+		t.Errorf("got %+v after %d tries, want a failure after 1", r, tries.Load())
+	}
+}

@@ -119,10 +119,10 @@ type Result struct {
 	quoted string
 	// unexpectedStatus is the status of the probe URL's response if that is why the probe has failed.
 	unexpectedStatus int
-	// check is what the connections that were to confirm Country have shown.
-	check exitCheck
-	// checkStatus is the first unexpectedStatus of those connections.
-	checkStatus int
+	// compared says that further connections were made in order to confirm Country.
+	compared bool
+	// comparison is what those connections have shown.
+	comparison ExitComparison
 }
 
 // MayBeProbeURL reports whether another probe URL is worth suggesting after the failure r.

@@ -60,3 +60,37 @@ func (in *Instance) awaited(selector map[string]string, waited time.Duration) (p
 }
 
 func awaitsFirstProbe(p *fleet.Proxy) bool { return isProbed(p) && p.Failure().Message == "" }
+
+// withoutCountry returns the proxies that selector leaves out only because probes have not given
+// them a country.
+func (in *Instance) withoutCountry(selector map[string]string) []*fleet.Proxy {
+	if _, asked := selector[policy.Country]; !asked {
+		return nil
+	}
+	return slices.DeleteFunc(in.uncordoned(policy.WithoutCountry(selector)), func(p *fleet.Proxy) bool {
+		_, stated := p.Attributes[policy.Country]
+		return stated || !p.ObservesCountry() || p.ObservedCountry() != ""
+	})
+}
+
+// MissingCountries counts, by cause, the proxies that selector leaves out because they have no
+// country after their first probe. Each cause can follow "because". It needs Options.KeepFailures.
+func (in *Instance) MissingCountries(selector map[string]string) map[string]int {
+	proxies := in.withoutCountry(selector)
+	failedProbes := "of failed probes, like this: " + in.probes.failuresOf(proxies).Message
+
+	counts := map[string]int{}
+	for _, p := range proxies {
+		switch unconfirmed := p.Verdict.Unconfirmed; {
+		case unconfirmed.Seen:
+			counts[fleet.FailedRepeats(unconfirmed.Status)]++
+		case unconfirmed.Rotates:
+			counts["the address has changed between connections; a sticky port gets its country from a later probe"]++
+		case p.Failure().Message != "":
+			counts[failedProbes]++
+		case p.Verdict.Health == fleet.Healthy:
+			counts["the probe URL names none, or a changing one"]++
+		}
+	}
+	return counts
+}

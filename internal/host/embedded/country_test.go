@@ -28,15 +28,19 @@ func (p countryProber) Probe(ctx context.Context, t health.Target) health.Result
 func TestAwaitProxies_WaitsForTheFirstProbesBeforeItJudgesACountry(t *testing.T) {
 	for name, c := range map[string]struct {
 		// exits has the country and the port of each proxy.
-		exits   []v1alpha1.Endpoint
-		working int
-		err     string
+		exits     []v1alpha1.Endpoint
+		working   int
+		unchecked int
+		err       string
 	}{
 		"the only match is slow": {
 			exits: []v1alpha1.Endpoint{{Host: "nl", Port: 10}, {Host: "de", Port: 8000}}, working: 1,
 		},
 		"one match is quicker": {
 			exits: []v1alpha1.Endpoint{{Host: "de", Port: 10}, {Host: "de", Port: 900}}, working: 2,
+		},
+		"one country is still unknown": {
+			exits: []v1alpha1.Endpoint{{Host: "de", Port: 10}, {Host: "nl", Port: 8000}}, working: 1, unchecked: 1,
 		},
 		"none matches": {
 			exits: []v1alpha1.Endpoint{{Host: "nl", Port: 10}, {Host: "fr", Port: 8000}, {Host: "de", Port: 1}},
@@ -71,8 +75,9 @@ func TestAwaitProxies_WaitsForTheFirstProbesBeforeItJudgesACountry(t *testing.T)
 				if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 					t.Errorf("it returned %v, want %q", err, c.err)
 				}
-				if _, working, _ := in.CountProxies(german); working != c.working {
-					t.Errorf("it returned with %d working proxies, want %d", working, c.working)
+				if _, working, unchecked := in.CountProxies(german); working != c.working || unchecked != c.unchecked {
+					t.Errorf("it returned with %d working and %d unchecked proxies, want %d and %d",
+						working, unchecked, c.working, c.unchecked)
 				}
 			})
 		})

@@ -32,9 +32,10 @@ var loopback = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustPa
 type entry struct {
 	*proxylist.Entry
 	// probe is inconclusive until a probe has ended.
-	probe   health.Result
-	rotates bool
-	visit   visit
+	probe health.Result
+	// exit is what further connections have shown, if the probe has seen an address.
+	exit  health.ExitComparison
+	visit visit
 }
 
 func newEntries(listed []proxylist.Entry) []*entry {
@@ -119,6 +120,6 @@ func (c *checker) probe(ctx context.Context, e *entry) {
 
 	e.probe = result
 	if result.Exit != "" {
-		_, e.rotates = health.CompareExits(result.Exit, func() string { return c.prober.Probe(ctx, target).Exit })
+		e.exit = health.CompareExits(result, func() health.Result { return c.prober.Probe(ctx, target) })
 	}
 }

@@ -35,6 +35,8 @@ type Item struct {
 	ExitAddress   string `json:"exitAddress,omitempty"`
 	Country       string `json:"country,omitempty"`
 	Rotates       bool   `json:"rotates,omitempty"`
+	// ExitUnconfirmed says that the connections that were to show ExitAddress again have failed.
+	ExitUnconfirmed bool `json:"exitUnconfirmed,omitempty"`
 	// StatedCountry is the list's country if it differs from Country.
 	StatedCountry string `json:"statedCountry,omitempty"`
 	// SharedBy counts the entries with this fixed exit if there are several.
@@ -47,16 +49,20 @@ type report struct {
 	items []Item
 	// working have passed their probe, and are served by the site if there is one.
 	working []*proxylist.Entry
-	// fixedExits counts the entries of each exit that does not rotate.
-	fixedExits        map[string]int
+	// fixedExits counts the entries of each confirmed exit.
+	fixedExits map[string]int
+	// repeatStatus is an HTTP status with which the repeats for an unconfirmed exit were rejected, or 0.
+	repeatStatus      int
 	hasExits, hasSite bool
 }
 
 func newReport(entries []*entry, problems proxylist.Problems, hasExits, hasSite bool) *report {
 	r := &report{fixedExits: map[string]int{}, hasExits: hasExits, hasSite: hasSite}
 	for _, e := range passing(entries) {
-		if e.probe.Exit != "" && !e.rotates {
+		if e.exit.Confirmed {
 			r.fixedExits[e.probe.Exit]++
+		} else {
+			r.repeatStatus = max(r.repeatStatus, e.exit.Status)
 		}
 		if !hasSite || e.visit.Result == served {
 			r.working = append(r.working, e.Entry)
@@ -78,8 +84,10 @@ func (r *report) itemOf(e *entry) Item {
 		Address:     e.Address(),
 		Scheme:      e.Scheme,
 		ExitAddress: e.probe.Exit,
-		Rotates:     e.rotates,
+		Rotates:     e.exit.Rotates,
 		Site:        e.visit,
+
+		ExitUnconfirmed: e.probe.Exit != "" && e.exit.IsInconclusive(),
 	}
 
 	switch {
@@ -95,13 +103,13 @@ func (r *report) itemOf(e *entry) Item {
 		it.Cause = causeOf(e.probe)
 	}
 
-	if !e.rotates {
+	if e.exit.Confirmed {
 		it.Country = e.probe.Country
 	}
 	if stated := e.Attributes[policy.Country]; proxylist.StatesOtherCountry(stated, it.Country) {
 		it.StatedCountry = stated
 	}
-	if n := r.fixedExits[e.probe.Exit]; n > 1 && !e.rotates {
+	if n := r.fixedExits[e.probe.Exit]; n > 1 && e.exit.Confirmed {
 		it.SharedBy = n
 	}
 	return it
@@ -155,6 +163,8 @@ func (it Item) exitKind() string {
 		return ""
 	case it.Rotates:
 		return "rotating"
+	case it.ExitUnconfirmed:
+		return "unconfirmed"
 	case it.SharedBy > 0:
 		return "shared"
 	}

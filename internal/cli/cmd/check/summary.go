@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 )
 
@@ -31,11 +32,14 @@ func (r *report) summarize(w io.Writer) {
 		output.Warn(w, "no exit is known, because the page at --probe-url names no IP address")
 	}
 
-	if differing := slices.DeleteFunc(slices.Clone(r.items), func(it Item) bool {
-		return it.StatedCountry == ""
-	}); len(differing) > 0 {
+	if n := r.count(func(it Item) bool { return it.ExitUnconfirmed }); n > 0 {
+		fmt.Fprintf(w, "%s no confirmed exit, because %s.\n",
+			output.Counted(n, "entry has", "entries have"), fleet.FailedRepeats(r.repeatStatus))
+	}
+
+	if n := r.count(func(it Item) bool { return it.StatedCountry != "" }); n > 0 {
 		fmt.Fprintf(w, "%s in another country than the list states. Selectors use the list's country.\n",
-			output.Counted(len(differing), "entry is", "entries are"))
+			output.Counted(n, "entry is", "entries are"))
 	}
 
 	if treatments := r.tally(func(it Item) string {
@@ -47,6 +51,15 @@ func (r *report) summarize(w io.Writer) {
 	if slices.ContainsFunc(r.items, func(it Item) bool { return it.Site.Result == limited }) {
 		fmt.Fprintln(w, "The site may limit all addresses together. A lower --rate shows that.")
 	}
+}
+
+func (r *report) count(matches func(Item) bool) (n int) {
+	for _, it := range r.items {
+		if matches(it) {
+			n++
+		}
+	}
+	return n
 }
 
 // tally counts the items by their label unless that is empty, in the form "7 working, 2 failing".

@@ -96,10 +96,11 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	countProxies := func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) }
 	from := source{
-		api:          instance.Client,
-		scope:        wholeGateway{run},
-		advice:       diagnosis.Installation{Kind: diagnosis.Run},
-		countProxies: countProxies,
+		api:              instance.Client,
+		scope:            wholeGateway{run},
+		advice:           diagnosis.Installation{Kind: diagnosis.Run},
+		countProxies:     countProxies,
+		missingCountries: func() map[string]int { return instance.MissingCountries(o.route.Attributes) },
 	}
 	stopWatching := w.start(ctx, o, in, from)
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)

@@ -56,6 +56,8 @@ type source struct {
 	advice diagnosis.Installation
 	// countProxies is as in monitor.Options.
 	countProxies func() (all, working, unchecked int)
+	// missingCountries is as in monitor.Options.
+	missingCountries func() map[string]int
 }
 
 // stopping begins only once the command has the signal, because a crawler would otherwise spend its
@@ -81,13 +83,14 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 		return p
 	}
 	stopMonitor := w.monitor.Start(ctx, monitor.Options{
-		Inspected:      o.route.Inspected(),
-		Forwarded:      o.forward,
-		Quiet:          o.quiet || o.printsDocument(),
-		CountProxies:   from.countProxies,
-		State:          from.scope.State,
-		WasSignaled:    func() bool { return w.signaled.Load() != nil },
-		WorkingProxies: func(ctx context.Context) int { return countWorking(ctx, from.api, o.route.Attributes) },
+		Inspected:        o.route.Inspected(),
+		Forwarded:        o.forward,
+		Quiet:            o.quiet || o.printsDocument(),
+		CountProxies:     from.countProxies,
+		MissingCountries: from.missingCountries,
+		State:            from.scope.State,
+		WasSignaled:      func() bool { return w.signaled.Load() != nil },
+		WorkingProxies:   func(ctx context.Context) int { return countWorking(ctx, from.api, o.route.Attributes) },
 		IsPaced: func(ctx context.Context) bool {
 			return slices.ContainsFunc(activityIn(ctx, from.scope, from.api), func(row client.ActivityRow) bool {
 				return len(row.Pacing)+len(row.Waiting) > 0

@@ -5,6 +5,8 @@ package monitor
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,9 +24,11 @@ type Options struct {
 	// mistakes, bans, outages and giving up.
 	Inspected, Forwarded, Quiet bool
 	// CountProxies is nil unless the run has checked the proxies itself.
-	CountProxies   func() (all, working, unchecked int)
-	WorkingProxies func(context.Context) int
-	State          func() runs.State
+	CountProxies func() (all, working, unchecked int)
+	// MissingCountries counts, by cause, the proxies that are unused for lack of a country. It can be nil.
+	MissingCountries func() map[string]int
+	WorkingProxies   func(context.Context) int
+	State            func() runs.State
 	// IsPaced reports whether the gateway limits the rate of the run's sites, or holds their
 	// requests back.
 	IsPaced func(context.Context) bool
@@ -191,10 +195,23 @@ func (m *Monitor) reportProxies() {
 	switch {
 	case unchecked == 0:
 		m.o.Say(line)
+		m.reportMissingCountries()
 	case !m.checking:
 		m.o.Say(line + " so far; " + output.Counted(unchecked, "is", "are") + " still being checked")
+		m.reportMissingCountries()
 	}
 	m.checking = unchecked > 0
+}
+
+func (m *Monitor) reportMissingCountries() {
+	if m.o.MissingCountries == nil {
+		return
+	}
+
+	missing := m.o.MissingCountries()
+	for _, cause := range slices.Sorted(maps.Keys(missing)) {
+		m.o.Say(output.Counted(missing[cause], "proxy has", "proxies have") + " no confirmed country yet, because " + cause)
+	}
 }
 
 func (m *Monitor) reportStall(ctx context.Context, c *counts, news news, waited time.Duration) {
