@@ -33,6 +33,18 @@ func (c *crawler) exitsFor(path string) string {
 	return fmt.Sprint(len(exits))
 }
 
+// awaitAllExits requests path until all three exits have served it. No fixed number of requests is
+// enough, because a try stays in its exit's load for a moment after the client has the response.
+// The clock is stopped, so a target that keeps its exit never passes.
+func (c *crawler) awaitAllExits(what, path string) {
+	c.t.Helper()
+	exits := map[string]bool{}
+	eventually.True(c.t, what, func() bool {
+		exits[c.get(path).exit()] = true
+		return len(exits) == 3
+	})
+}
+
 func TestRedirect_ItsTargetKeepsItsExitUntilItIsRequested(t *testing.T) {
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		if item, isPage := strings.CutPrefix(v.URL.Path, "/page/"); isPage {
@@ -47,9 +59,9 @@ func TestRedirect_ItsTargetKeepsItsExitUntilItIsRequested(t *testing.T) {
 	w.want("the exit of a late request", c.get("/file/1").exit(), exit)
 	pass(9 * time.Second)
 	w.want("exits within ten seconds of that request", c.exitsFor("/file/1"), "1")
-	w.want("exits of a target after five minutes", c.exitsFor("/file/2"), "3")
+	c.awaitAllExits("a target takes any exit after five minutes", "/file/2")
 	pass(time.Second)
-	w.want("exits after those ten seconds", c.exitsFor("/file/1"), "3")
+	c.awaitAllExits("a target takes any exit after those ten seconds", "/file/1")
 }
 
 func TestRedirect_APopularTargetDoesNotStayOnOneExit(t *testing.T) {
