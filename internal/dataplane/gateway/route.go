@@ -234,7 +234,7 @@ func (r *route) LogValues() []any {
 		return values
 	}
 
-	values = append(values, "proxy", t.Proxy().Name, "failedTries", r.req.FailedTries)
+	values = append(values, "proxy", t.Proxy().Name, "failedTries", r.req.Record.FailedTries())
 	if exit := t.ExitName(); exit != "" {
 		values = append(values, "exit", exit)
 	}

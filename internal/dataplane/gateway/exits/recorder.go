@@ -246,6 +246,14 @@ func (r *recorder) recordLoss() {
 		}
 	}
 
+	// The next regular probe of an entry with a price per GB is minutes away. A host that has never
+	// responded is no reason to pay for an earlier one, because it is probably dead.
+	isRarelyProbed := t.spec.InList() && t.spec.PerGB > 0
+	if isRarelyProbed && t.purpose == forInspection && lost.Step == quality.Connecting &&
+		t.known().Overview().Reached {
+		m.evidence.Health.Doubt(&t.subject)
+	}
+
 	r.found.Setback = lost
 	switch {
 	case t.exit.Vendor != nil && !req.keepsExit():

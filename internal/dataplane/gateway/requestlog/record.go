@@ -55,6 +55,8 @@ type try struct {
 type details struct {
 	// omitted counts the earlier tries that have been dropped from Record.tries.
 	omitted int
+	// failed counts the tries that have ended with an error, including the omitted ones.
+	failed int
 	// stopRule is the name of the rule that has given the request up, if any.
 	stopRule string
 	own      ownRequests
@@ -83,6 +85,14 @@ func (r *Record) Tries() int {
 		return len(r.tries)
 	}
 	return r.details.omitted + len(r.tries)
+}
+
+// FailedTries returns how many tries have ended with an error instead of a whole response.
+func (r *Record) FailedTries() int {
+	if r.details == nil {
+		return 0
+	}
+	return r.details.failed
 }
 
 // HasSucceeded reports whether the request has so far ended with a page, or was relayed.
@@ -127,6 +137,9 @@ func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, kind gatewayapi.Tr
 func (r *Record) add(t try) {
 	if t.Result == gatewayapi.Banned || t.Result == gatewayapi.RateLimited {
 		r.BlockedTries++
+	}
+	if t.Error != "" {
+		r.openDetails().failed++
 	}
 	if len(r.tries) == gatewayapi.MaxRecentTries {
 		r.tries = slices.Delete(r.tries, 0, 1)
