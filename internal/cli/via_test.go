@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"io"
 	"net"
 	"net/http"
 	"testing"
@@ -28,4 +29,15 @@ func TestVia_RejectsBadInputAndLeavesLoopbackAlone(t *testing.T) {
 		},
 		{"run" + via + " -- true", exit.Invalid, `--via .* need --proxies`},
 	})
+}
+
+func TestVia_CheckSaysThatAFullProxyCanCauseTimeouts(t *testing.T) {
+	isolate(t)
+	via := servers.TCP(t, func(c net.Conn) { io.Copy(io.Discard, c) }).Addr().String()
+	list := writeFile(t, t.TempDir(), "list.txt", "192.0.2.1:8080\n192.0.2.2:8080\n")
+
+	runSteps(t, nil, []step{{
+		"check --timeout=1s --probe-url=http://probe.test/ --via http://" + via + " " + list,
+		exit.Failed, `Warning: 2 entries have timed out, but may work.*--via.*--concurrency`,
+	}})
 }

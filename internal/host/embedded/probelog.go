@@ -22,6 +22,8 @@ type Failures struct {
 	Message       string
 	Reason        string
 	MayBeProbeURL bool
+	// HasVia says that the probes go through the proxy of --via.
+	HasVia bool
 }
 
 // probeLog keeps the failure of each proxy's last probe until it is stopped. A verdict has a reason

@@ -92,7 +92,9 @@ func (in *Instance) noneWorks(proxies []*fleet.Proxy) error {
 // Failures describes the proxies that match selector and have failed their last probe. It needs
 // Options.KeepFailures.
 func (in *Instance) Failures(selector map[string]string) Failures {
-	return in.probes.failuresOf(in.uncordoned(selector))
+	found := in.probes.failuresOf(in.uncordoned(selector))
+	found.HasVia = in.o.Via != nil
+	return found
 }
 
 func (in *Instance) uncordoned(selector map[string]string) []*fleet.Proxy {

@@ -175,6 +175,9 @@ func run(ctx context.Context, o *Options) error {
 	if err := errors.Join(r.print(o.Streams), ctx.Err()); err != nil {
 		return err
 	}
+	if inputs.Via != nil && min(len(entries), c.concurrency) > 1 {
+		warnOfFullVia(o.Notes, entries)
+	}
 	if len(r.working) == 0 {
 		return fmt.Errorf("%w%s", noneWorks(entries), viaHint(entries, inputs.Via))
 	}

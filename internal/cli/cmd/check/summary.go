@@ -105,3 +105,20 @@ func viaHint(entries []*entry, via *upstream.Via) string {
 	}
 	return embedded.ViaHint(via)
 }
+
+// warnOfFullVia says that timeouts behind the proxy of --via may be no fault of the entries. A full
+// proxy leaves connections waiting, so that a probe can run out of time at any of its steps.
+func warnOfFullVia(w io.Writer, entries []*entry) {
+	timeouts := 0
+	for _, e := range entries {
+		if e.probe.Reason == v1alpha1.ReasonTimeout {
+			timeouts++
+		}
+	}
+
+	if timeouts > 0 {
+		output.Warn(w, output.Counted(timeouts, "entry has", "entries have")+
+			" timed out, but may work, because probes also time out if the --via proxy is full; "+
+			"before you drop any entry, check again with a --concurrency below that proxy's limit on connections, such as 20")
+	}
+}

@@ -38,7 +38,13 @@ func failingProxies(f embedded.Failures) []string {
 	if f.Failing > 1 {
 		line += fmt.Sprintf(", %d of them like this", f.Alike)
 	}
-	return []string{line + ": " + f.Message}
+
+	lines := []string{line + ": " + f.Message}
+	if f.HasVia && f.Reason == v1alpha1.ReasonTimeout {
+		lines = append(lines, "those proxies may work, because health checks also time out if the --via proxy is full; "+
+			"raise its limit on connections, or use a shorter list")
+	}
+	return lines
 }
 
 // summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual
