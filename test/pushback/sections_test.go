@@ -54,6 +54,7 @@ func crawlSideBySide(t *testing.T, s *setup) (got sideBySide) {
 			clients.Go(func() {
 				for page := client; time.Since(w.began) < sideBySideTime; page += s.clients {
 					if w.fetch(client, page) != gotPage {
+						w.trace.add("client", "has not got page %d", page)
 						lost.Add(1)
 						sleep(w.Context(), time.Second)
 					} else if time.Since(w.began) < sideBySideTime {
