@@ -139,3 +139,29 @@ func TestSeparate_ARequestThatWaitsForAControlHasMetTheScopesLimit(t *testing.T)
 	s.carryOut(s.site.Separate(scopes.Separation{Scope: searchSection, Sign: status403.Sign, Share: 0.5}, s.now))
 	s.wantVerdict(waiting, blocks.Paused)
 }
+
+func TestSeparate_AControlOutsideTheSectionBlamesNoURLForA429(t *testing.T) {
+	wholeHost := searchSection
+	wholeHost.Section = "/"
+	for name, c := range map[string]struct {
+		scope    scopes.Scope
+		control  string
+		response site.Summary
+		blames   bool
+	}{
+		"outside the section":        {searchSection, "/product/1", status429, false},
+		"inside the section":         {searchSection, "/search/1", status429, true},
+		"a section that is one host": {wholeHost, "/product/1", status429, true},
+		"the scope of a key":         {teamsKey, "/product/1", status429, true},
+		"a refusal":                  {searchSection, "/product/1", status403, true},
+	} {
+		tell(t, name, func(s *story) {
+			s.site.Scope = c.scope
+			s.warmUp(exitA)
+			s.reply(c.response, toClients)
+
+			rejected := s.get(exitA, "/search/2", noGuess, controlPath(c.control))
+			wantEqual(s, "the request is blamed", rejected.BlamesRequest, c.blames)
+		})
+	}
+}

@@ -95,6 +95,7 @@ func (r *RejectedTry) requestView() rules.Request {
 		KeepsExit:    r.KeepsExit,
 		LacksControl: r.LacksControl(),
 		IsLast:       r.Last,
+		IsPaced:      r.Rates.Site > 0,
 		Guesses:      r.Guesses,
 	}
 }
@@ -155,6 +156,7 @@ func (m moment) responseView(x *exit, check *Check, c *ControlResult) rules.Resp
 		HasWorkedBefore:  check.Control.Works,
 		WasJustFetched:   check.question == whyServedElsewhere,
 		IsSameKindOfFile: check.isForSameKindOfFile(),
+		IsOutsideSection: m.site.Scope.Excludes(check.Control.Path),
 
 		RequestsRejected: x.episode.rejections - check.rejected,
 		RefusedInARow:    m.site.urls.RefusedInARow(),

@@ -126,12 +126,25 @@ func (c Class) scope(r *Response) Scope {
 // name returns the name of the class c for gatewayapi.Finding.Section. path is a path that belongs
 // to c. The name is the same in every gateway.
 func (c Class) name(path string) string {
-	switch segment := firstSegment(path); {
-	case c.isWide():
-		return "/"
-	case site.IsPlainWord(segment):
-		return "/" + segment
-	default:
-		return fmt.Sprintf("/#%08x", crc32.ChecksumIEEE([]byte(segment)))
+	if c.isWide() {
+		return wholeHost
 	}
+	return sectionOf(path)
+}
+
+// wholeHost is the name of a section that covers all paths of its host.
+const wholeHost = "/"
+
+// sectionOf returns the name of the section that covers only the first segment of path.
+func sectionOf(path string) string {
+	segment := firstSegment(path)
+	if site.IsPlainWord(segment) {
+		return "/" + segment
+	}
+	return fmt.Sprintf("/#%08x", crc32.ChecksumIEEE([]byte(segment)))
+}
+
+// Excludes reports whether s is a section that does not cover that path of its host.
+func (s *Scope) Excludes(path string) bool {
+	return s.Dimension == ByPath && s.Section != wholeHost && s.Section != sectionOf(path)
 }

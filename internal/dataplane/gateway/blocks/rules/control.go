@@ -159,6 +159,9 @@ type Response struct {
 	// IsSameKindOfFile says that all waiting requests have the file extension of the control
 	// request's URL.
 	IsSameKindOfFile bool
+	// IsOutsideSection says that the rejected request belongs to a section with a limit of its own,
+	// and that the control request's URL does not.
+	IsOutsideSection bool
 
 	// RequestsRejected counts the rejections of the exit since its last page, without those of the
 	// present control requests.
@@ -224,10 +227,12 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// Limits often leave out static files and the front page.
+		// Limits often leave out static files and the front page, and the limit of a section leaves
+		// out the rest of the site.
 		Name: "served-outside-the-limit",
 		When: func(v Response) bool {
-			return v.isServedAtOnce() && v.Sign.Outcome == site.Limited && (v.IsStatic || v.Source == model.FrontPage)
+			mayBeLeftOut := v.IsStatic || v.Source == model.FrontPage || v.IsOutsideSection
+			return v.isServedAtOnce() && v.Sign.Outcome == site.Limited && mayBeLeftOut
 		},
 		Then: NoAnswer,
 	},

@@ -131,9 +131,21 @@ func (a Allowance) Count(tries Tries, sign site.Sign) (extra int) {
 
 // Frequency says how often the site has just rejected such requests although their URLs work.
 func (v Rejection) Frequency() Frequency {
+	if v.meetsKnownLimit() {
+		return Often
+	}
+
 	frequency := v.Site.frequency(v.Known)
 	if v.Login.IsLimited && v.Known.MeansChance {
 		return max(frequency, Sometimes)
 	}
 	return frequency
+}
+
+// meetsKnownLimit reports whether the try has got the 429 of a limit whose rate is being followed,
+// at a site where that status has not meant a bad URL. A served control request then says little
+// about the URL, because it has waited for the learned rate, and the limit has refilled meanwhile.
+// Just above the limit, every other try fails, which the site's recent rejections show only later.
+func (v Rejection) meetsKnownLimit() bool {
+	return v.saysLimit() && v.Request.IsPaced && v.Known.MeansLimit && !v.Known.MeansBadURL
 }

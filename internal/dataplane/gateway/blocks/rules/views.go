@@ -70,6 +70,8 @@ type Request struct {
 	LacksControl bool
 	// IsLast says that the request will not be sent again.
 	IsLast bool
+	// IsPaced says that the try was sent at a rate that has been learned for its site or scope.
+	IsPaced bool
 	// Guesses is how many of the request's rejections may be judged without a control request.
 	Guesses int
 }
