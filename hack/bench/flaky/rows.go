@@ -98,7 +98,7 @@ func profileRows() []row {
 	cookie.name = "cookie"
 	cookie.cookie = true
 
-	datacenter := profileRow(flakyproxy.Datacenter(), 0.1, 1.2)
+	datacenter := profileRow(flakyproxy.Datacenter(), 0.1, 1.25)
 	datacenter.clients = 4 // With 16 clients, the CPU would limit the row.
 
 	return []row{

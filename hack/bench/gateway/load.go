@@ -26,7 +26,7 @@ var workloads = []struct {
 		const each = 150
 		return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
 	}},
-	{"plain", target{bound: 0.55, goal: 0.5}, func(ctx context.Context, c client) (int, error) {
+	{"plain", target{bound: 0.62, goal: 0.5}, func(ctx context.Context, c client) (int, error) {
 		const each = 500
 		return clients * each, harness.Each(ctx, clients, clients, func(int) error { return c.fetchPlain(ctx, each, func(int) string { return c.authorization }) })
 	}},

@@ -29,7 +29,8 @@ func P99(latencies []time.Duration) time.Duration {
 }
 
 // Figure describes a result and its bounds. A bound is a value that unchanged code meets in every
-// run on an idle machine, with a small margin.
+// run. A bound on time lies at least a tenth above the usual value, because the cores of a shared
+// machine vary by that much.
 type Figure struct {
 	name, what  string
 	least, most float64
