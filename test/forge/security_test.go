@@ -87,6 +87,7 @@ func threatTests() map[string][]string {
 			"TestBlocks_AControlHasTheHeadersOfTheBlockedRequestButNoSecretsAndNoOtherPrincipalsURL", "TestInspect_TheAccessLogHasTheResultButNothingOfTheRequest",
 			"TestProblems_GiveTheWebhookNoTextOfAPage",
 		},
+		"A proxy that repeats its password": {"TestEcho_AnErrorPageDoesNotShowTheProxysPassword", "TestEcho_ASitesPageStaysAsItIs"},
 		"Misuse of the gateway": {
 			"TestGateway_BadInputGetsItsCode", "TestGateway_IsNotReadyWithoutTheOperatorsToken", "TestSOCKS_RejectsBadRequests",
 			"TestGateway_NarrowedOrRevokedTokenLosesItsConnections", "TestGateway_StopsServingAfterMaxStale", "TestGateway_LimitsApplyToOnePrincipal",
