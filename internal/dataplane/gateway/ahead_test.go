@@ -137,6 +137,10 @@ func TestAhead_AConnectionIsNotTakenOnceItsExitIsBanned(t *testing.T) {
 	banned := s.openOneAhead()
 	s.ban(banned, "shop.test")
 
+	// The operator's updates arrive in order, so a gateway that has a later exit also has the ban.
+	s.web.addExits("i")
+	eventually.True(s, "the gateway has the ban", func() bool { return s.Stats().Available == 9 })
+
 	for range 10 {
 		if s.fetch(s.crawler, http.MethodGet) == banned {
 			t.Fatal("a request has gone through the banned exit")
