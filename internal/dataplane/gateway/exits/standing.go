@@ -44,7 +44,17 @@ func (c *candidates) platformStanding(e inventory.Exit) blocks.Availability {
 	if shared == nil || !c.m.view.SiteOf(namespace, c.request.Host).Learns() {
 		return blocks.Availability{}
 	}
-	return shared.Availability(c.m.view.Describe(e), c.now)
+
+	described := c.m.view.Describe(e)
+	standing := shared.Availability(described, c.now)
+	if delay := c.request.crawled.Membership.TestDelay(); standing.Test && delay > 0 {
+		// The request may take the test only once it has been due for that long.
+		if earlier := shared.Availability(described, c.now.Add(-delay)); earlier.Access == blocks.AwaitsTest {
+			earlier.Until = earlier.Until.Add(delay)
+			return earlier
+		}
+	}
+	return standing
 }
 
 func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {

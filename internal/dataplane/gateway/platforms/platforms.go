@@ -32,6 +32,9 @@ const (
 	// the next new host is presumed to be a member too. The first requests to new hosts would
 	// otherwise ignore the platform's pauses and its rate.
 	runToPresume = 8
+	// delayPerRejection is how much each rejection adds to Host.TestDelay, up to longestTestDelay.
+	delayPerRejection = 250 * time.Millisecond
+	longestTestDelay  = 4 * time.Second
 )
 
 // Platform is what one principal has seen of one hosting platform, whose hosts share a rate limit,
@@ -95,6 +98,8 @@ type Host struct {
 	// missedReopenings counts how often this host, which has served no page, rejected its next
 	// request although its hosting platform had resumed serving an exit that the host had rejected.
 	missedReopenings int
+	// rejections counts the rejections by this host.
+	rejections int
 	// fields has those header fields of the host's first page that could identify its hosting platform.
 	fields []string
 }
@@ -106,6 +111,16 @@ func (h *Host) Platform() *Platform { return h.platform }
 // IsGuest reports whether h is only suspected to be on a hosting platform: it has served no page,
 // but has responded like a host of that platform.
 func (h *Host) IsGuest() bool { return h.platform != nil && !h.served && !h.isPresumed }
+
+// TestDelay returns how long a request to h leaves the test of a paused exit to the platform's other
+// hosts. The more often a host has rejected requests without serving a page, the likelier it is to
+// reject everybody, and such a host can never show that the platform's limit has ended.
+func (h *Host) TestDelay() time.Duration {
+	if h.served {
+		return 0
+	}
+	return min(time.Duration(h.rejections)*delayPerRejection, longestTestDelay)
+}
 
 func (h *Host) rejectsEverybody() bool { return !h.served && h.missedReopenings >= reopeningsToLeave }
 
@@ -258,6 +273,7 @@ type Rejection struct {
 func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	c, x := t.open(r, now)
 	h := r.Host
+	h.rejections++
 	if h.hasSeenReopening {
 		h.hasSeenReopening = false
 		h.missedReopenings++

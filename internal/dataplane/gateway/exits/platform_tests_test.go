@@ -1,0 +1,29 @@
+package exits_test
+
+import (
+	"testing"
+	"time"
+)
+
+// A host that rejects everybody cannot show that a platform's limit has ended. If its requests
+// took each test of a paused exit, the platform's shops would wait until their deadlines.
+func TestTestOfAPlatformsPausedExit(t *testing.T) {
+	const pause = 5 * time.Second
+	rejecting := at("rejecting.test")
+
+	limitedPlatform(t, "is left to other hosts at first by a host that has only rejected", pause, func(g *gateway) {
+		var tries []*request
+		for range 4 {
+			tries = append(tries, g.page(rejecting).gets("a"))
+		}
+		for _, try := range tries {
+			try.isRejected(retryAfter(pause))
+		}
+
+		g.page(rejecting).getsAfter("a", pause+time.Second)
+	})
+
+	limitedPlatform(t, "is taken at once by a shop that has served before it rejected", pause, func(g *gateway) {
+		g.page(atShop(1)).getsAfter("a", pause)
+	})
+}
