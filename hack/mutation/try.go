@@ -15,7 +15,8 @@ import (
 // mutant is a change to the code that breaks one rule.
 type mutant struct {
 	rule, what string
-	// The only occurrence of from in file is replaced by to. A space in from also matches a line break.
+	// The only occurrence of from in file is replaced by to. A space between two words of from also
+	// matches a line break.
 	file, from, to string
 	// test, in package pkg, must fail with the mutant. sub selects subtests, to save time.
 	pkg, test, sub string

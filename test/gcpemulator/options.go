@@ -47,9 +47,8 @@ type Options struct {
 	// left, creations fail. The default is a large pool of loopback addresses on which nothing listens.
 	Addresses []string
 	// OnRunning is called when an instance starts running, and OnGone when it stops running for any
-	// reason. The callbacks run one at a time, in order, without a lock held, within whichever call
-	// to the emulator processed the event. With the real clock, the user of the emulator must call
-	// Settle periodically.
+	// reason. The callbacks run one at a time, in order, without a lock held, within a call to the
+	// emulator. With the real clock, the user of the emulator must call Settle periodically.
 	OnRunning, OnGone func(VM)
 }
 

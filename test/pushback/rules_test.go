@@ -54,8 +54,9 @@ func listOfTwenty(s *setup) {
 	s.pages = 1000
 }
 
-// fullSpeed returns the time that an unhindered crawl may take. That is a quarter more than the
-// clients need without any rejection, plus ten seconds for the gateway to learn what the site does.
+// fullSpeed returns the time limit for a crawl that rejections must not slow down. That is a quarter
+// more than the clients need without any rejection, plus ten seconds for the gateway to learn what
+// the site does.
 func (s *setup) fullSpeed() time.Duration {
 	return time.Duration(s.pages/s.clients)*(s.roundTrip+s.pageTime)*5/4 + 10*time.Second
 }

@@ -31,8 +31,8 @@ var (
 // sites combine many traits, so 30 worlds have too few with each to show that one has got slower.
 var gatewayWorlds = flag.Int("gateway-worlds", 0, "how many worlds the family TheGateway has, if that differs from -worlds")
 
-// totals are the figures that a comparison adds up. Lost is 0 in the families in which not every
-// page can be fetched.
+// totals are the figures that a comparison adds up. Lost is the number of wanted pages that were
+// not delivered. It is 0 in the families that set no number of wanted pages.
 type totals struct {
 	Pages, Lost, Rejections, Purchases, FalseFindings, Seconds float64
 	// Percent is the share of the pages that the site's limit allows. It is 0 for a crawl that ends

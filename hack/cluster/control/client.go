@@ -36,7 +36,7 @@ func (c Client) Kill(ctx context.Context, component string) error {
 	return c.ask(ctx, "kill", component)
 }
 
-// Start starts a stopped component and returns when the component reports that it is healthy.
+// Start starts a component after Stop or Kill, and returns when it reports that it is healthy.
 func (c Client) Start(ctx context.Context, component string) error {
 	return c.ask(ctx, "start", component)
 }
