@@ -87,6 +87,23 @@ func TestRunSummary_HasWhatHappenedToSessionsInTheLastMoment(t *testing.T) {
 	}
 }
 
+// The crawl ends long before the gateway's next periodic report.
+func TestRunSummary_HasWhatASiteHasDoneInTheLastMoment(t *testing.T) {
+	keepEnvironment(t)
+	var rejectOnce sync.Once
+	list := listOfOwnSites(t, func(_ *httptest.Server, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/last" {
+			rejectOnce.Do(func() { w.WriteHeader(http.StatusServiceUnavailable) })
+		}
+	})
+
+	code, _, notes := offline(t, "", "run", "--quiet", "--inspect", "--no-learning", "--proxies", list,
+		"--probe-url", loginSite, "--allow-destinations=127.0.0.2/32", "--", "curl", "-s", loginSite+"/last")
+	if code != 0 || !strings.Contains(notes, "epx: 127.0.0.2 ") {
+		t.Errorf("the exit code is %d, and the summary should describe the site:\n%s", code, notes)
+	}
+}
+
 func TestRunSummary_NamesAPlatformOrSuggestsASiteForIt(t *testing.T) {
 	for field, want := range map[string]string{
 		"Powered-By": "epx: Shopify",
@@ -97,6 +114,7 @@ func TestRunSummary_NamesAPlatformOrSuggestsASiteForIt(t *testing.T) {
 			limit := newSharedLimit()
 			list := listOfOwnSites(t, func(proxy *httptest.Server, w http.ResponseWriter, r *http.Request) {
 				if r.URL.Path != "/" && !limit.allows(proxy) {
+					w.Header().Set("Retry-After", "1")
 					w.WriteHeader(http.StatusTooManyRequests)
 					return
 				}

@@ -47,6 +47,8 @@ type Hooks struct {
 	// Applied is called with each update from the operator once it is in effect, as in
 	// gateway.Options.
 	Applied func(*gatewayapi.Update)
+	// ReportRequests asks for a report to the operator at once, as in gateway.Options.
+	ReportRequests <-chan chan struct{}
 }
 
 // Run runs the gateway until ctx ends, and returns after the gateway has sent its last report to
@@ -63,6 +65,7 @@ func (e Embedded) Run(ctx context.Context) error {
 	o.gateway.ClientStopping = e.Hooks.ClientStopping
 	o.gateway.Run = e.Hooks.Run
 	o.gateway.Applied = e.Hooks.Applied
+	o.gateway.ReportRequests = e.Hooks.ReportRequests
 	o.server.OnEvent = e.Hooks.OnEvent
 	if err := o.complete(e.Token); err != nil {
 		return err

@@ -183,6 +183,9 @@ type Options struct {
 	// Applied, unless it is nil, is called with each update from the operator once the update is in
 	// effect. It must not block, and must not change the update.
 	Applied func(*gatewayapi.Update)
+	// ReportRequests, unless it is nil, asks for a complete report to the operator at once. The
+	// gateway closes each channel that it receives once it has sent that report.
+	ReportRequests <-chan chan struct{}
 	// Network is zero outside a simulation.
 	Network Network
 }
@@ -321,7 +324,7 @@ func New(o Options) *Gateway {
 		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages,
 		affinity: affinities, history: g.history,
 		sender: g.sender, usage: g.usage, budgets: g.budgets, runs: g.runs,
-		distrust: &g.distrust, due: reportDue, clock: o.Clock,
+		distrust: &g.distrust, due: reportDue, requests: o.ReportRequests, clock: o.Clock,
 	}
 	return g
 }

@@ -40,8 +40,10 @@ type reporter struct {
 	runs     *runs.Registry
 	distrust *distrust.Table
 	// due is signalled to send a report at once, without waiting for the next interval.
-	due   timing.Signal
-	clock clock.WithTicker
+	due timing.Signal
+	// requests is Options.ReportRequests.
+	requests <-chan chan struct{}
+	clock    clock.WithTicker
 	// swept is when sweep last made the parts of the gateway drop their outdated records.
 	swept time.Time
 }
@@ -59,6 +61,9 @@ func (r *reporter) run(ctx context.Context) {
 			r.report(ctx, exits.Regular)
 		case <-r.due:
 			r.report(ctx, exits.Prompt)
+		case sent := <-r.requests:
+			r.report(ctx, exits.Regular)
+			close(sent)
 		}
 	}
 }

@@ -126,6 +126,8 @@ type Instance struct {
 	recorder recorder
 	// delivered follows the gateway.
 	delivered delivery
+	// reportRequests leads to the gateway, for AwaitReport.
+	reportRequests chan chan struct{}
 	// stops end the parts, in the order of their starts. stopGateway is among them.
 	stops       []func()
 	stopGateway func()
@@ -331,6 +333,8 @@ func (in *Instance) startGateway(ctx context.Context, clients net.Listener) (err
 		Via: o.Via,
 	}
 	gateway.Hooks.Applied = in.delivered.record
+	in.reportRequests = make(chan chan struct{})
+	gateway.Hooks.ReportRequests = in.reportRequests
 	in.stopGateway = in.run(ctx, gateway.Run)
 
 	access, err := in.Client.Access(ctx)

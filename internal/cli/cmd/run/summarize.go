@@ -59,6 +59,8 @@ func (o *Options) summarize(
 	w *watch,
 ) error {
 	c := instance.Client
+	instance.AwaitReport(ctx)
+
 	// A gateway takes its requests and its findings about sites with it. Its usage, its moves of
 	// sessions and its findings about proxies, pages, browsers, shared limits and given-up hosts
 	// are complete only once it has stopped.
