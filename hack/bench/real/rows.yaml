@@ -70,7 +70,9 @@ haproxy: |
   http-request track-sc0 src
   http-request deny if { sc_http_req_rate(0) gt 20 }
 ---
+# Most crawls get about 30 rejections, but one in four gets 70 to 90.
 name: evasive
+median: true
 path: /index.php?id={{.}}
 apache: |
   LoadModule evasive20_module /usr/lib/apache2/modules/mod_evasive20.so
