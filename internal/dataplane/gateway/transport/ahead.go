@@ -53,17 +53,35 @@ func (t *Transport) OpenAhead(ctx context.Context, to Server, r *Route) (AheadCo
 	a.ConnectTimeout = longestAhead
 
 	stop := context.AfterFunc(ctx, user.cut)
-	conn, err := t.connectWith(ctx, to.request(), a, true, t.ownHandshake)
+	conn, fault := t.connectAhead(ctx, to.request(), a, user)
 	stop()
-	if err != nil {
-		t.o.Unused(user.takeTraffic())
-		return nil, a.fault(err)
+	if fault != nil {
+		return nil, fault
 	}
 
 	waiting := &aheadConn{Conn: conn, t: t, proxyID: r.ProxyID}
 	a.key.pool = aheadPool
 	t.idle.put(&a.key, waiting, true)
 	return waiting, nil
+}
+
+// connectAhead makes room after a refusal, as RoundTrip does. Nothing else would find out that a
+// vendor's account is full, because the requests get connections that are already open.
+func (t *Transport) connectAhead(
+	ctx context.Context, req *message.Request, a *Attempt, user *aheadUser,
+) (*wire.Conn, *Fault) {
+	for {
+		conn, err := t.connectWith(ctx, req, a, true, t.ownHandshake)
+		if err == nil {
+			return conn, nil
+		}
+
+		t.o.Unused(user.takeTraffic())
+		if fault := a.fault(err); !t.room.makeFor(ctx, req, a, fault) {
+			return nil, fault
+		}
+		a.progress = Dialing
+	}
 }
 
 // attemptAhead returns an attempt with the key that a client's request to the server would have.
@@ -121,7 +139,8 @@ func (c *aheadConn) Discard() {
 	idle.dropLocked(c.proxyID, func(other *idleConn) bool { return other.conn == idler(c) })
 }
 
-// aheadUser is the User of a connection that is being opened ahead. Connecting calls only Attach.
+// aheadUser is the User of a connection that is being opened ahead. Connecting calls only Attach
+// and WasCut.
 type aheadUser struct {
 	User
 	mu     sync.Mutex
@@ -135,6 +154,13 @@ func (u *aheadUser) Attach(s Stream) bool {
 	defer u.mu.Unlock()
 	u.stream = s
 	return !u.isCut
+}
+
+// WasCut implements User.
+func (u *aheadUser) WasCut() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.isCut
 }
 
 func (u *aheadUser) cut() {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
@@ -128,6 +130,44 @@ func TestAhead_IsNotWantedWhereConnectionsAreLimited(t *testing.T) {
 			t.Error("a connection is wanted although they are limited", name)
 		}
 	}
+}
+
+// Requests that all find a connection meet no refusal themselves. A full account would then stay
+// full, and refuse the probes of its entries.
+func TestAhead_FindsOutThatAnAccountIsFull(t *testing.T) {
+	const limit = 16
+	site := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(site.Close)
+
+	tunnels := make(chan struct{}, limit)
+	vendor := servers.Unstarted(t, servers.AnyPort, func(w http.ResponseWriter, _ *http.Request) {
+		select {
+		case tunnels <- struct{}{}:
+			servers.Tunnel(w, site.Listener.Addr().String())
+			<-tunnels
+		default:
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	})
+	vendor.Start()
+
+	transport := New(Options{
+		ConnectTimeout: time.Hour, IdleTime: time.Hour, Clock: clock.RealClock{}, Unused: func(_, _ int64) {},
+	})
+	t.Cleanup(transport.Close)
+
+	for entry := range 4 * limit {
+		route := &Route{
+			ProxyID: fmt.Sprint("entry", entry), List: "list", Trust: sitecert.Trust{SkipVerify: true},
+			Proxy: &proxyspec.Proxy{Scheme: proxyspec.HTTP, Host: "127.0.0.1", Port: uint16(servers.Port(vendor.Listener))},
+		}
+		if !transport.WantsAhead(shop, route) {
+			eventually.True(t, "the account has room for probes", func() bool { return len(tunnels) <= limit-2 })
+			return
+		}
+		transport.OpenAhead(t.Context(), shop, route)
+	}
+	t.Errorf("connections are still opened ahead, although the account has %d of its %d", len(tunnels), limit)
 }
 
 func TestAhead_AHandshakeThatHangsEndsWithItsContext(t *testing.T) {
