@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 func TestBroadCrawl_ARequestThatCannotChangeItsExitCostsOthersNoPage(t *testing.T) {
@@ -40,6 +42,25 @@ func TestBroadCrawl_ANewSessionMovesUpOnlyIfTheHostBlocksThePool(t *testing.T) {
 	_, paid := w.split()
 	w.want("requests through the vendor", fmt.Sprint(paid), "0")
 	w.want("a host that blocks the pool", fmt.Sprint(g.crawler(",session=moves").get("/page").StatusCode), "200")
+}
+
+func TestBroadCrawl_ANewSessionLeavesAnExitThatItsControlRequestHasShownToBeRefused(t *testing.T) {
+	w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && !v.paid()) })
+	w.setSite(site.Spec{ControlPath: "/control"})
+	g := w.startInspector()
+	g.crawlHosts("http", 8)
+	w.want("the first page", fmt.Sprint(g.crawler(",session=s").get("/page").StatusCode), "200")
+
+	triedExits := map[string]bool{}
+	for _, v := range w.seen() {
+		if v.URL.Path != "/page" {
+			continue
+		}
+		if triedExits[v.exit] {
+			t.Fatalf("the page was requested again through the refused exit %s", v.exit)
+		}
+		triedExits[v.exit] = true
+	}
 }
 
 func TestBroadCrawl_ANewSessionFindsTheExitThatWorks(t *testing.T) {

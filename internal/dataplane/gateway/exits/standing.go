@@ -69,7 +69,7 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	if known == nil {
 		return blocks.Availability{}
 	}
-	if c.effort(p.Spec.Namespace) != breadth.Full {
+	if c.effort(p.Spec.Namespace) != breadth.Full && !c.sessionHasVerdict() {
 		return c.statedPause(known, e)
 	}
 
@@ -97,6 +97,11 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	}
 	return standing
 }
+
+// sessionHasVerdict reports whether a rejection of this request in a session has been judged. The
+// request must then obey the result even at a small host of a broad crawl. It would otherwise use up
+// its tries on the session's exit, although that exit is known to be refused.
+func (c *candidates) sessionHasVerdict() bool { return c.inSession() && len(c.need.Rejections) > 0 }
 
 // statedPause is siteStanding for a small host of a broad crawl, at which only pauses hold that the
 // host has stated. They are from a time at which it got the full effort.

@@ -106,7 +106,8 @@ func (c *candidates) surveyKey(tiers policy.Tiers) surveyKey {
 }
 
 func (c *candidates) hasOwnStanding() bool {
-	return c.need.LastResort || c.inStrictSession() || c.needsWorkingExit() || len(c.request.Barred) > 0
+	isSpecialSession := c.inStrictSession() || c.sessionHasVerdict()
+	return c.need.LastResort || isSpecialSession || c.needsWorkingExit() || len(c.request.Barred) > 0
 }
 
 func (c *candidates) excludesProxies() bool {
