@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
-// costlyStory is a long crawl through four exits. Its bounds are on the medians of three crawls.
+// costlyStory is a long crawl through four exits. Its bounds are on the medians of its crawls, with
+// three seeds.
 type costlyStory struct {
 	world func(seed int) *costlyWorld
 	// After the time from, the crawl must get leastPercent of the pages that its last episode allows.
@@ -17,11 +18,15 @@ type costlyStory struct {
 	leastPercent float64
 	// mostTimeouts is only for clients with a timeout.
 	mostTimeouts, mostBanned float64
+	// repeats is how often each seed is crawled again, for a story whose crawls vary much by chance.
+	repeats int
 }
 
 func (story costlyStory) check(t *testing.T) {
 	var all outcomes
-	for seed := range 3 {
+	const seeds = 3
+	for n := range seeds * (1 + story.repeats) {
+		seed := n % seeds
 		w := story.world(seed)
 		w.roundTrip = time.Duration(4+23*seed) * time.Millisecond
 		r := crawlWithGateway(t, w.setup)
@@ -136,7 +141,7 @@ func TestAStatedQuotaIsSpreadOverItsPeriod(t *testing.T) {
 		"a ban at the seventh rejection":  {world: banning(minute), leastPercent: 85, mostBanned: 1},
 		"the same with a period of 15 s":  {world: banning(15 * time.Second), leastPercent: 85, mostBanned: 1},
 		"a crawl that begins with a rest": {world: leftover, from: 15 * minute, leastPercent: 85},
-		"three gateways":                  {world: threeGateways, leastPercent: 85},
+		"three gateways":                  {world: threeGateways, leastPercent: 85, repeats: 2},
 		"a login":                         {world: ofLogin, leastPercent: 85},
 		"a period of 15 minutes":          {world: func(seed int) *costlyWorld { return newCostlyWorld(seed, quotaOf(15*minute), 4, 2*hour) }, leastPercent: 85},
 	})
