@@ -208,15 +208,7 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconcil
 			continue
 		}
 
-		seen := overlap.Object{
-			Kind:           v1alpha1.KindSite,
-			NamespacedName: r.key(),
-			UID:            r.uid,
-			Version:        r.resourceVersion,
-			Generation:     r.generation,
-			Status:         &r.status,
-		}
-		if c.Overlap.WaitIfContested(seen) > 0 {
+		if c.isContested(r) {
 			reconciling = true
 			continue
 		}
@@ -232,6 +224,25 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconcil
 		})
 	}
 	return reconciling, writes.Wait()
+}
+
+// isContested reports whether to leave the Site's status to another installation.
+func (c *Controller) isContested(r *record) bool {
+	// No installation has written a status yet. The Guard remembers every object that it is asked
+	// about, which would add a quarter to the memory of each Site.
+	if r.status.ObservedGeneration == 0 {
+		return false
+	}
+
+	seen := overlap.Object{
+		Kind:           v1alpha1.KindSite,
+		NamespacedName: r.key(),
+		UID:            r.uid,
+		Version:        r.resourceVersion,
+		Generation:     r.generation,
+		Status:         &r.status,
+	}
+	return c.Overlap.WaitIfContested(seen) > 0
 }
 
 // writeStatus replaces the status, unless the Site has changed since r.

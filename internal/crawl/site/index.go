@@ -50,7 +50,7 @@ type Site struct {
 
 // NewIndex indexes specs, which must not change afterwards.
 func NewIndex(specs []*Spec) *Index {
-	x := &Index{winners: map[scopedHost]Site{}}
+	x := &Index{winners: make(map[scopedHost]Site, len(specs))}
 	x.specs = slices.DeleteFunc(slices.Clone(specs), func(s *Spec) bool { return s == nil })
 	slices.SortFunc(x.specs, func(a, b *Spec) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
