@@ -15,7 +15,7 @@
 //
 // The modes "limits" and "sites" measure pacing. The mode "limits" reports the worse of two inspected
 // crawls: in one the principals share both gateways, and in the other each principal has its own.
-// Separate runs measure autoscaling, and compare 30 idle seconds with and without 10,000 Sites.
+// Separate runs measure autoscaling, and compare two idle minutes with and without 10,000 Sites.
 //
 // # The workloads
 //

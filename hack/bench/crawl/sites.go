@@ -19,11 +19,9 @@ import (
 
 const (
 	siteCount = 10_000
-	// residentDelay is how long the operator idles before its memory is read, both without Sites
-	// and with them.
-	residentDelay = 30 * time.Second
-	// idleTime is how long the operator's CPU time is measured. Go collects garbage every two
-	// minutes even in an idle program, so a shorter time would contain a collection only by chance.
+	// idleTime is how long the operator's CPU time is measured, before its memory is read. Go
+	// collects garbage every two minutes even in an idle program, so a shorter time would contain a
+	// collection only by chance.
 	idleTime = 2 * time.Minute
 )
 
@@ -73,7 +71,7 @@ func measureSites(ctx context.Context, sandbox *harness.Sandbox) error {
 	harness.Note("without Sites: %+v; with them: %+v", without, with)
 	return errors.Join(
 		harness.AtLeast("sites_with_status", siteCount, "Sites whose status the operator has written").Report(float64(len(before))),
-		harness.AtMost("sites_resident_mib", 20, "resident memory that the Sites add to the operator").Report(with.residentMiB-without.residentMiB),
+		harness.AtMost("sites_resident_mib", 20, "resident memory, apart from mapped files, that the Sites add to the operator").Report(with.residentMiB-without.residentMiB),
 		harness.AtMost("sites_idle_cpu_percent", 0.1, "share of a core that they add while idle, where 0.1 is the noise").Report(with.cpuPercent-without.cpuPercent),
 		harness.AtMost("sites_idle_writes", 0, "Sites that were written while idle").Report(float64(written)))
 }
@@ -84,10 +82,11 @@ func measureIdle(ctx context.Context, operator harness.Process) idleCost {
 	harness.Note("measuring the idle operator")
 	harness.Wait(ctx, settleTime)
 	before := operator.CPUSeconds()
-	harness.Wait(ctx, residentDelay)
-	resident := operator.ResidentKiB() / 1024
-	harness.Wait(ctx, idleTime-residentDelay)
-	return idleCost{residentMiB: resident, cpuPercent: 100 * (operator.CPUSeconds() - before) / idleTime.Seconds()}
+	harness.Wait(ctx, idleTime)
+	return idleCost{
+		residentMiB: operator.AnonymousKiB() / 1024,
+		cpuPercent:  100 * (operator.CPUSeconds() - before) / idleTime.Seconds(),
+	}
 }
 
 func (s *system) kubeClient() (kube.Client, error) {

@@ -107,6 +107,12 @@ func (p Process) ResidentKiB() float64 {
 	return numberIn(fmt.Sprintf("/proc/%d/smaps_rollup", p), "\nRss:")
 }
 
+// AnonymousKiB returns the part of ResidentKiB that no file backs, or NaN if it cannot be read. It
+// suits a comparison over minutes, in which the kernel can drop the pages of the program's code.
+func (p Process) AnonymousKiB() float64 {
+	return numberIn(fmt.Sprintf("/proc/%d/smaps_rollup", p), "\nAnonymous:")
+}
+
 // PeakMiB returns the most memory that the program has had resident, or NaN if it cannot be read.
 func (p Process) PeakMiB() float64 {
 	return numberIn(fmt.Sprintf("/proc/%d/status", p), "VmHWM:") / 1024
