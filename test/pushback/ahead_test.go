@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -265,18 +266,19 @@ func TestAhead_APoolReplacesAMemberThatAFirewallHasShutOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			// The firewall begins once every request takes a connection that was opened ahead.
 			const shutOut, begins = "member-7", 300
-			s, requests := distantList(100, 900), 0
+			var requests atomic.Int32
+			s := distantList(100, 900)
 			s.listed = false
 			s.clients = 1
 			s.pageTime = 400 * time.Millisecond
 			s.model = func(v *visit) *rejection {
-				if requests++; requests > begins && v.address == shutOut {
+				if requests.Add(1) > begins && v.address == shutOut {
 					return firewall.atRequest
 				}
 				return nil
 			}
 			s.flaky.connectFault = func(address string) (none flakyproxy.ConnectFault) {
-				if requests > begins && address == shutOut {
+				if requests.Load() > begins && address == shutOut {
 					return firewall.atHandshake
 				}
 				return none
@@ -290,11 +292,12 @@ func TestAhead_APoolReplacesAMemberThatAFirewallHasShutOut(t *testing.T) {
 }
 
 func TestAhead_AFailureLeadsToAProbeAndToTwoOtherExits(t *testing.T) {
-	s, dials := distantList(100, 20), 0
+	var dials atomic.Int32
+	s := distantList(100, 20)
 	s.clients = 1
 	s.afterwards = 10 * time.Second
 	s.flaky.connectFault = func(string) (none flakyproxy.ConnectFault) {
-		if dials++; dials > s.pages {
+		if int(dials.Add(1)) > s.pages {
 			return refusesTunnels
 		}
 		return none
