@@ -10,7 +10,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -61,11 +61,20 @@ func TestPace_EachExitGetsItsOwnTurnsAcrossGateways(t *testing.T) {
 	w.want("one more request", w.startInspector().crawler(",wait=0").get("/").String(), "503 rate_limited")
 }
 
-func TestPace_APrincipalWithFewClientsGetsItsShareAndALineKeepsItsOrder(t *testing.T) {
+// The order of the turns depends on timing, so package pacing tests it in simulated time.
+func TestPace_EachPrincipalWaitsInItsOwnLine(t *testing.T) {
 	w := newWeb(t, echoExit)
 	w.addExit("a")
 	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: 100}}})
-	g := w.startInspector()
+	var waiting sync.Map
+	g := w.startInspector(w.watching(func(path string, body []byte) {
+		var r gatewayapi.PaceRequest
+		if path == gatewayapi.PacePath && json.Unmarshal(body, &r) == nil {
+			for _, line := range r.Sites[0].Lines {
+				waiting.Store(line.Principal, line.Waiting)
+			}
+		}
+	}))
 	g.crawler("").get("/")
 	_, team := w.login(teamToken)
 	small := g.crawlerAs(&url.URL{
@@ -76,16 +85,16 @@ func TestPace_APrincipalWithFewClientsGetsItsShareAndALineKeepsItsOrder(t *testi
 	var crawl sync.WaitGroup
 	for n, c := range []*crawler{g.crawler(",wait=300"), g.crawler(",wait=300"), small} {
 		crawl.Go(func() { c.get(numbered(n)) })
-		eventually.True(t, "the request waits", func() bool { return g.Stats().Queued == n+1 })
 	}
+	eventually.True(t, "the operator is told what each principal waits for", func() bool {
+		ofDefault, _ := waiting.Load(server.DefaultPrincipal)
+		ofTeam, _ := waiting.Load("team")
+		return ofDefault == 2 && ofTeam == 1
+	})
 
-	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: 1}}})
+	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: site.Rate{Count: 100, Seconds: 1}}})
 	crawl.Wait()
-	var order []string
-	for _, v := range w.seen()[1:] {
-		order = append(order, v.URL.Path)
-	}
-	w.want("the order", strings.Join(order, " "), "/page/2 /page/0 /page/1")
+	w.want("pages", fmt.Sprint(len(w.seen())), "4")
 }
 
 func TestPace_OnlyWaitingForAnExitIsLoadAndAClientThatLeavesGivesUpItsPlace(t *testing.T) {

@@ -173,3 +173,26 @@ func TestARateThatIsNotReachedCostsLittleTime(t *testing.T) {
 		clients.Wait()
 	})
 }
+
+func TestAPrincipalWithFewClientsGetsItsShareAndALineKeepsItsOrder(t *testing.T) {
+	withQueue(t, func(t *testing.T, q *pacing.Queue) {
+		stays := func() bool { return false }
+		q.Await(t.Context(), slowRequest("large"), stays)
+
+		principals := []string{"large", "large", "small"}
+		granted := make(chan int, len(principals))
+		for n, principal := range principals {
+			go func() {
+				if q.Await(t.Context(), slowRequest(principal), stays).Result != pacing.Granted {
+					t.Errorf("request %d was refused", n)
+				}
+				granted <- n
+			}()
+			synctest.Wait()
+		}
+
+		if order := []int{<-granted, <-granted, <-granted}; !slices.Equal(order, []int{2, 0, 1}) {
+			t.Errorf("the requests got their turns in the order %v", order)
+		}
+	})
+}
