@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -264,6 +265,26 @@ type patientTimer struct{ clock.Timer }
 
 func (t patientTimer) Reset(time.Duration) bool { return t.Timer.Reset(time.Hour) }
 
+// patientCalls carries the calls of a gateway whose clock is stopped, and ignores their deadlines.
+// Those are in real time, so a call can miss one on a busy machine. The gateway would then wait for
+// ever for the end of the pause before its next call.
+type patientCalls struct{ http.RoundTripper }
+
+func (p patientCalls) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.URL.Path == "/healthz" { // Only its deadline ends a ping to an operator that hangs.
+		return p.RoundTripper.RoundTrip(req)
+	}
+
+	call := req.Context()
+	patient, cancel := context.WithCancelCause(context.WithoutCancel(call))
+	context.AfterFunc(call, func() {
+		if !errors.Is(call.Err(), context.DeadlineExceeded) {
+			cancel(context.Cause(call))
+		}
+	})
+	return p.RoundTripper.RoundTrip(req.WithContext(patient))
+}
+
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 	o := gateway.Options{
 		API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute,
@@ -273,6 +294,11 @@ func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 	o.IdleTime = time.Hour // on a busy machine, the connections that a test counts would expire
 	for _, c := range change {
 		c(&o)
+	}
+	if _, isStopped := o.Clock.(interface{ Step(time.Duration) }); isStopped {
+		calls := &http.Transport{}
+		r.Cleanup(calls.CloseIdleConnections)
+		o.Network.Operator = patientCalls{calls}
 	}
 
 	g := &replica{rig: r, Gateway: gateway.New(o)}
