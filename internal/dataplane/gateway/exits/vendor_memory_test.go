@@ -22,6 +22,10 @@ import (
 // three IDs, the site refuses one that has worked and one that has not, and a client reports the third.
 func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 	tier.Full(t, "it uses a million IDs")
+	if tier.Race {
+		t.Skip("it takes many minutes under the race detector, and runs in make test-full")
+	}
+
 	sites := &site.Holder{}
 	m := New(Options{
 		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}),
