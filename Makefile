@@ -255,7 +255,7 @@ test-full: controlplane-for-tests ## Also run the slowest tests and the upgrades
 	@$(if $(filter %/test/manifests %/test/upgrade,$(TESTED)),{ hack/tool -n helm; hack/tool -n kustomize; $(GO) run ./hack/controlplane -kubectl; } >/dev/null)
 	@$(call slowest,$(GOTEST),$(LONGEST_FIRST))
 
-# The packages in PROGRAM_TESTS are left out.
+# The packages in PROGRAM_TESTS are left out, and so are the longest crawls of test/pushback.
 .PHONY: test-race
 test-race: controlplane-for-tests ## Run all tiers under the race detector.
 	@$(call slowest,$(GOTEST_RACE),$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))

@@ -52,10 +52,6 @@ func TestDeadHostsFailQuickly(t *testing.T) {
 
 func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
 	tier.Full(t, "it takes many seconds")
-	if tier.Race {
-		t.Skip("it takes many minutes under the race detector, and runs in make test-full")
-	}
-
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, setup{
 			model: always(refused), manyHosts: true, unaudited: true, clients: 500, members: 4, gateways: 1, roundTrip: 100 * time.Millisecond,

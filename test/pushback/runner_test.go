@@ -15,6 +15,8 @@ import (
 	"testing/cryptotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // make bench-worlds sets these flags. A comparison starts the simulation of another commit in the same
@@ -102,6 +104,12 @@ func TestMain(m *testing.M) {
 	if err := checkFlags(); err != nil {
 		fmt.Println("FAIL:", err)
 		os.Exit(2)
+	}
+
+	// Under the race detector, the crawls that simulate hours would exceed the timeout of
+	// make test-race. They run in make test-full.
+	if tier.Race {
+		os.Unsetenv("TEST_ALL")
 	}
 
 	code := m.Run()
