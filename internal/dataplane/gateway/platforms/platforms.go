@@ -32,7 +32,11 @@ const (
 	// the next new host is presumed to be a member too. The first requests to new hosts would
 	// otherwise ignore the platform's pauses and its rate.
 	runToPresume = 8
-	// delayPerRejection is how much each rejection adds to Host.TestDelay, up to longestTestDelay.
+	// ordinaryRejections is how often a healthy host may reject its first requests while its
+	// platform is at its limit. Delaying such a host would cost it its pages.
+	ordinaryRejections = 4
+	// delayPerRejection is how much each further rejection adds to Host.TestDelay, up to
+	// longestTestDelay.
 	delayPerRejection = 250 * time.Millisecond
 	longestTestDelay  = 4 * time.Second
 )
@@ -119,7 +123,7 @@ func (h *Host) TestDelay() time.Duration {
 	if h.served {
 		return 0
 	}
-	return min(time.Duration(h.rejections)*delayPerRejection, longestTestDelay)
+	return min(time.Duration(max(h.rejections-ordinaryRejections, 0))*delayPerRejection, longestTestDelay)
 }
 
 func (h *Host) rejectsEverybody() bool { return !h.served && h.missedReopenings >= reopeningsToLeave }
