@@ -257,7 +257,7 @@ test-full: controlplane-for-tests ## Also run the slowest tests and the upgrades
 
 # The packages in PROGRAM_TESTS are left out, and so are the longest crawls of test/pushback.
 .PHONY: test-race
-test-race: controlplane-for-tests ## Run all tiers under the race detector.
+test-race: controlplane-for-tests ## Run all but the longest tests under the race detector.
 	@$(call slowest,$(GOTEST_RACE),$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))
 
 ALL_PARTS := test-full test-race test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm

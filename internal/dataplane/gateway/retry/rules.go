@@ -10,9 +10,9 @@ const (
 	// The site refuses the exit, or the exit no longer exists, as after a test for rotation. The
 	// request goes on at once, and the try does not count.
 	retryExitIsRefused Rule = "Retry/exit-is-refused"
-	// The exit, a limit or chance is the likely cause. The request takes the next usable exit, and
-	// waits if all are paused. A try with a `Provisional` verdict may count later, if its exit had
-	// worked before and does not turn out to be the cause. Any other does not count.
+	// The URL has not been shown to be the cause, so the exit, a limit or chance may be. The request
+	// takes the next usable exit, or waits for the end of a pause and then tests that exit. The try
+	// does not count for now.
 	retryExitMayBeCause Rule = "Retry/exit-may-be-cause"
 	// A retry without a pause has not helped, so the request pauses. The try does not count for now.
 	retryQuickTryFailed Rule = "Retry/quick-retry-did-not-help"
@@ -22,8 +22,8 @@ const (
 	// The host has served no page, and seems to share a limit with the other hosts of a platform.
 	// The request pauses while those hosts test the limit.
 	retryPlatformMayLimit Rule = "Retry/platform-may-limit"
-	// Many tries were rejected without counting, so the cause is probably not the address. The
-	// request pauses instead of running through a long list.
+	// More than eight tries were rejected without counting, which suggests an outage or a limit on
+	// the whole site. The request pauses between tries instead of running through a long list.
 	retryManyRejections Rule = "Retry/many-rejections"
 	// The next try may be the last, so it waits long enough to outlast a limit per second.
 	retryLastAfterLimit Rule = "Retry/last-try-after-limit"
@@ -65,8 +65,8 @@ const (
 	// The connection has failed. A session or a login opens another through the same exit before
 	// it gives that exit up.
 	retrySameExit Rule = "Retry/same-exit-first"
-	// An idle connection turned out to be closed, or the gateway has cut the try, for example
-	// because it was silent. Nobody is blamed, and a new connection is used.
+	// A reused connection was closed before any response (`upstream_failed`), or the gateway has cut
+	// a try, such as a silent one. Nobody is blamed, and the next try may take the same or another exit.
 	retryNewConnection Rule = "Retry/new-connection"
 	// The connection of a session was reset. A new one through the same exit shows whether its
 	// proxy has died.

@@ -85,8 +85,8 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Cause: ExitByControl},
 	},
 	{
-		// The control request has worked, so the URL or chance is to blame. Errors and limits often
-		// pass, and so do refusals at a site where they have passed before.
+		// The control request has worked, so the URL or chance is to blame. Errors and limits are often
+		// temporary, and so are refusals at a site where earlier ones were.
 		Name: "exit-works-and-sign-passes",
 		When: func(v EndedCheck) bool {
 			hasPassed := v.Rejected > 0 || v.Known.MeansChance || v.Known.MeansLimit

@@ -33,7 +33,7 @@ var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
 	},
 	{
-		// The exit is the cause of the rejection, and is now paused.
+		// The URL is not the cause, so the exit is paused. A limit, a ban or an outage can be behind it.
 		Name: "exit-is-paused",
 		When: func(v Waiter) bool { return v.Cause.IsExit() && v.Exit.IsPaused },
 		Then: Ruling{Verdict: Paused},
