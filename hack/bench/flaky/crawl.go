@@ -31,9 +31,9 @@ type result struct {
 	// unasked counts the pages that were not requested in time.
 	unasked int
 	// replaced counts the URLs for which the host's own rejection did not reach the client.
-	// highestCost is from openWeb.counts.
-	replaced    int
-	highestCost float64
+	replaced int
+	// highestCost and highestMeanCost are what the URLs of hopeless hosts have cost (see openWeb).
+	highestCost, highestMeanCost float64
 	// clientBusy is the share of the time in which Scrapy ran or waited for a CPU.
 	clientBusy float64
 	// The remaining fields are set only for a crawl through the gateway.
@@ -162,6 +162,7 @@ func (w *world) crawlThrough(ctx context.Context, authorities []byte, proxies ..
 	if w.web != nil {
 		var costliest string
 		r.requests, costliest, r.highestCost = w.web.counts()
+		r.highestMeanCost = w.web.highestMeanCost()
 		harness.Note("%s: the costliest hopeless URL or host is %s", w.name, costliest)
 	}
 	return r, err

@@ -40,12 +40,12 @@ func crawlerRows() []row {
 		{
 			name: "broad", profile: distant, site: siteOptions{size: small}, urlsPerHost: 3, notifies: true,
 			pages: plenty, clients: 32, timeout: patientTimeout, timed: true, longest: 2 * time.Minute,
-			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessCost(8), ownResponses(), noNotifications()},
+			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessMeanCost(), hopelessCost(), ownResponses(), noNotifications()},
 		},
 		{
 			name: "broad_scrapy", profile: slow, site: siteOptions{size: small}, urlsPerHost: 3, scrapy: true,
 			pages: plenty, timed: true, longest: 90 * time.Second,
-			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessCost(8), spareCPU()},
+			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessMeanCost(), hopelessCost(), spareCPU()},
 		},
 		{
 			name: "one_page", profile: reliable(10, 100), site: siteOptions{size: small}, runs: bans, pages: 1, clients: 1,
@@ -56,7 +56,7 @@ func crawlerRows() []row {
 			// page.
 			name: "broad_memory", profile: near, site: siteOptions{size: small}, urlsPerHost: 1,
 			pages: 20_000, clients: 256, timeout: 10 * time.Second, longest: 5 * time.Minute, alone: true,
-			measures: []measure{peakMemory(256), allAsked(), lostPercent(32), hopelessCost(8)},
+			measures: []measure{peakMemory(256), allAsked(), lostPercent(32), hopelessMeanCost(), hopelessCost()},
 		},
 	}
 }

@@ -124,8 +124,17 @@ func trueSummary() measure {
 	}}
 }
 
-func hopelessCost(most float64) measure {
-	return measure{"hopeless_requests", "most requests or failed connections for a URL of a host without pages", most, func(c comparison) float64 {
+// hopelessMeanCost bounds the total cost of each kind of host without pages. A URL gets at most four
+// quick tries, and the bound leaves one more for second tries and for hosts that look like shops.
+func hopelessMeanCost() measure {
+	const meaning = "requests or failed connections per URL, for the costliest kind of host without pages"
+	return measure{"hopeless_mean_requests", meaning, 5, func(c comparison) float64 { return c.ours.highestMeanCost }}
+}
+
+// hopelessCost only catches a URL whose tries run away. The highest cost is a matter of chance: a host
+// that always sends 429 is taken for a shop for as long as its tries meet the shops' limit.
+func hopelessCost() measure {
+	return measure{"hopeless_requests", "most requests or failed connections for a URL of a host without pages", 12, func(c comparison) float64 {
 		return c.ours.highestCost
 	}}
 }

@@ -170,6 +170,26 @@ func (o *openWeb) counts() (requests int, costliest string, highest float64) {
 	return o.requests, costliest, highest
 }
 
+// highestMeanCost returns the mean cost of a URL for the kind of hopeless host that costs the most.
+func (o *openWeb) highestMeanCost() (highest float64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	costs, urls := map[string]float64{}, map[string]int{}
+	for name, cost := range o.costs {
+		if !strings.Contains(name, pagePath) {
+			kind := kindOf(name).name
+			costs[kind] += cost
+			urls[kind] += o.urlsPerHost
+		}
+	}
+
+	for kind, cost := range costs {
+		highest = max(highest, cost/float64(urls[kind]))
+	}
+	return highest
+}
+
 // get follows redirects, and compares the response with what the host sends.
 func (o *openWeb) get(ctx context.Context, transport http.RoundTripper, p page) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, o.url(p.number), http.NoBody)
