@@ -40,12 +40,12 @@ func crawlerRows() []row {
 		{
 			name: "broad", profile: distant, site: siteOptions{size: small}, urlsPerHost: 3, notifies: true,
 			pages: plenty, clients: 32, timeout: patientTimeout, timed: true, longest: 2 * time.Minute,
-			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessMeanCost(), hopelessCost(), ownResponses(), noNotifications()},
+			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessMeanCost(5), hopelessCost(), ownResponses(), noNotifications()},
 		},
 		{
 			name: "broad_scrapy", profile: slow, site: siteOptions{size: small}, urlsPerHost: 3, scrapy: true,
 			pages: plenty, timed: true, longest: 90 * time.Second,
-			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessMeanCost(), hopelessCost(), spareCPU()},
+			peer: directPeer, leastPagesVsPeer: 0.9, measures: []measure{hopelessMeanCost(5), hopelessCost(), spareCPU()},
 		},
 		{
 			name: "one_page", profile: reliable(10, 100), site: siteOptions{size: small}, runs: bans, pages: 1, clients: 1,
@@ -53,10 +53,10 @@ func crawlerRows() []row {
 		},
 		{
 			// The connections and the timeout are img2dataset's defaults. Of 100 hosts, 31 have no
-			// page.
+			// page. The shops are always at their limit, so each host that sends 429 looks like one.
 			name: "broad_memory", profile: near, site: siteOptions{size: small}, urlsPerHost: 1,
 			pages: 20_000, clients: 256, timeout: 10 * time.Second, longest: 5 * time.Minute, alone: true,
-			measures: []measure{peakMemory(256), allAsked(), lostPercent(32), hopelessMeanCost(), hopelessCost()},
+			measures: []measure{peakMemory(256), allAsked(), lostPercent(32), hopelessMeanCost(6.5), hopelessCost()},
 		},
 	}
 }

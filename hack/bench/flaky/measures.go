@@ -125,10 +125,10 @@ func trueSummary() measure {
 }
 
 // hopelessMeanCost bounds the total cost of each kind of host without pages. A URL gets at most four
-// quick tries, and the bound leaves one more for second tries and for hosts that look like shops.
-func hopelessMeanCost() measure {
+// quick tries. Second tries come on top, and so do those of a host that looks like a limited shop.
+func hopelessMeanCost(most float64) measure {
 	const meaning = "requests or failed connections per URL, for the costliest kind of host without pages"
-	return measure{"hopeless_mean_requests", meaning, 5, func(c comparison) float64 { return c.ours.highestMeanCost }}
+	return measure{"hopeless_mean_requests", meaning, most, func(c comparison) float64 { return c.ours.highestMeanCost }}
 }
 
 // hopelessCost only catches a URL whose tries run away. The highest cost is a matter of chance: a host

@@ -32,8 +32,10 @@ nginx:
   location: limit_conn addr 1; limit_conn_status 429;
 ---
 # Each of the four exits may send six searches at once, and nine more in 90 seconds. The product
-# pages take 90 seconds too.
+# pages take 90 seconds too. The rejections vary between about 40 and 130, depending on how soon the
+# rate is learned.
 name: nginx_location_429
+bounds: {rejected: 130}
 median: true
 path: /product/{{.}}
 pages: 1440
