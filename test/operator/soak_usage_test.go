@@ -3,7 +3,9 @@ package operator
 import (
 	"context"
 	"fmt"
+	"os"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -14,9 +16,27 @@ var soakResources = [...]struct {
 	unit, share, slack float64
 }{
 	{"heap_mib", "go_memstats_heap_alloc_bytes", 1 << 20, 0.1, 0.5},
-	{"resident_mib", "process_resident_memory_bytes", 1 << 20, 0.1, 2},
+	{"resident_mib", anonymousSeries, 1 << 10, 0.1, 2},
 	{"goroutines", "go_goroutines", 1, 0, 8},
 	{"descriptors", "process_open_fds", 1, 0, 8},
+}
+
+// anonymousSeries names the resident memory that no file backs, in KiB. The whole resident memory
+// would include the program's code, whose pages the kernel drops and reads again at any time.
+const anonymousSeries = "anonymous_memory_kib"
+
+// soakProcess is a long-lived process with the address of its metrics.
+type soakProcess struct {
+	pid     int
+	metrics string
+}
+
+// readings returns the metrics of p, with anonymousSeries added if the system reports it.
+func (p soakProcess) readings() string {
+	memory, _ := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", p.pid))
+	_, rest, _ := strings.Cut(string(memory), "\nAnonymous:")
+	kib, _, _ := strings.Cut(rest, "kB")
+	return fmt.Sprintf("%s\n%s %s\n", scrape(p.metrics), anonymousSeries, strings.TrimSpace(kib))
 }
 
 // soakRest outlasts the minute for which a gateway keeps idle connections to the operator.
@@ -46,12 +66,18 @@ func (s *soak) rest() soakUsage {
 	defer s.resting.Store(false)
 
 	s.note("resting")
-	addresses := map[string]string{"gateway": s.gateways[0].Load().status, "leader": s.replicas[0].Load().metrics, "standby": s.replicas[1].Load().metrics}
+	gateway, leader, standby := s.gateways[0].Load(), s.replicas[0].Load(), s.replicas[1].Load()
+	processes := map[string]soakProcess{
+		"gateway": {gateway.Process.Pid, gateway.status},
+		"leader":  {leader.Process.Pid, leader.metrics},
+		"standby": {standby.Process.Pid, standby.metrics},
+	}
+
 	usage := soakUsage{}
 	// Frequent scrapes also trigger garbage collections, and ensure a reading soon after each one.
 	for began := time.Now(); time.Since(began) < soakRest; idle(s.Context(), 200*time.Millisecond) {
-		for process, address := range addresses {
-			metrics := scrape(address)
+		for process, p := range processes {
+			metrics := p.readings()
 			for _, resource := range soakResources {
 				n, err := strconv.ParseFloat(sample(metrics, resource.series), 64)
 				if err != nil {
