@@ -120,11 +120,9 @@ func TestRedirects_AJobOfScrapyGetsItsPagesOrFails(t *testing.T) {
 			}
 		},
 		"a slash that is added": func(t *testing.T) {
-			// Scrapy finishes the requests that are in flight, so one request at a time keeps the
-			// crawl near 30 items.
-			const half = "-s CLOSESPIDER_ITEMCOUNT=30 -s CONCURRENT_REQUESTS=1"
-			j := crawlWithScrapy(t, env, addingSlashes(shop), all, half)
-			if j.Outcome != summary.TooFewPages {
+			// The 40 items and their 39 redirects would together be enough pages.
+			j := crawlWithScrapy(t, env, addingSlashes(catalogue(39)), all, "")
+			if j.Outcome != summary.TooFewPages || j.items != 40 {
 				t.Errorf("the outcome is %s with %d items", j.Outcome, j.items)
 			}
 			crawlWithScrapy(t, env, addingSlashes(shop), all, "").wantSuccess(t, 60)
