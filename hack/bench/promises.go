@@ -48,7 +48,9 @@ func promises() error {
 
 	var missed []string
 	for dir, names := range tests {
-		cmd := exec.Command("go", "test", "-count=1", "-parallel=1", "-run", "^("+strings.Join(names, "|")+")$")
+		// One after the other, the outages of test/operator outlast the default timeout of go test.
+		pattern := "^(" + strings.Join(names, "|") + ")$"
+		cmd := exec.Command("go", "test", "-count=1", "-parallel=1", "-timeout=30m", "-run", pattern)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "BENCH=1", "TEST_ALL=1")
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 		if cmd.Run() != nil {
