@@ -26,8 +26,9 @@ const (
 	CheckSilentExit Reason = "Own/check-silent-exit"
 	// TestPausedExit shows whether the site accepts a paused or resting exit again.
 	TestPausedExit Reason = "Own/test-paused-exit"
-	// TestSite shows whether the site is up before a paused exit is banned. It goes through another
-	// exit if one is usable, and otherwise through the paused one.
+	// TestSite shows whether the site is up, when a paused exit has been rejected for long enough to
+	// be banned. It goes through another exit if one is usable, and otherwise through the paused
+	// one. It does not mean that a ban has followed.
 	TestSite Reason = "Own/test-site-before-ban"
 	// TestBannedExit shows whether a ban is over, while requests wait for an exit.
 	TestBannedExit Reason = "Own/test-banned-exit"

@@ -59,14 +59,16 @@ const (
 // These rules send a request again after a try without a whole response.
 const (
 	// Working proxies fail in this way now and then, so the request is repeated at once in the same
-	// tier. For plain HTTP, a 502 or 503 on a new connection can be taken for such a failure, because
-	// it looks like the proxy's own error page. It is then listed as 502 `destination_unavailable`.
+	// tier. The try counts only if its body broke off. A request gets up to eight such retries in a
+	// row, and usually only two if it was sent, because its URL may be the cause. For plain HTTP, a
+	// 502 or 503 on a new connection can be taken for such a failure, because it looks like the
+	// proxy's own error page. It is then listed as 502 `destination_unavailable`.
 	retryRandomFailure Rule = "Retry/random-failure"
 	// The connection has failed. A session or a login opens another through the same exit before
 	// it gives that exit up.
 	retrySameExit Rule = "Retry/same-exit-first"
 	// A reused connection was closed before any response (`upstream_failed`), or the gateway has cut
-	// a try, such as a silent one. Nobody is blamed, and the next try may take the same or another exit.
+	// a try, such as a silent one. The try does not count, and the next may take the same exit.
 	retryNewConnection Rule = "Retry/new-connection"
 	// The connection of a session was reset. A new one through the same exit shows whether its
 	// proxy has died.

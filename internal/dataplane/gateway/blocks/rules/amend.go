@@ -33,7 +33,7 @@ var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
 	},
 	{
-		// The URL is not the cause, so the exit is paused. A limit, a ban or an outage can be behind it.
+		// The exit is blamed, and not the URL, so it is paused. That can be a limit, a ban or an outage.
 		Name: "exit-is-paused",
 		When: func(v Waiter) bool { return v.Cause.IsExit() && v.Exit.IsPaused },
 		Then: Ruling{Verdict: Paused},
