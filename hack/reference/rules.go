@@ -20,7 +20,7 @@ const (
 var verdictTables = []struct{ name, file, purpose string }{
 	{"Intake", "screen.go", "The rejection is no evidence about the site."},
 	{"Screen", "screen.go", "The cause is known without a look at the exit."},
-	{"Provisional", "provisional.go", "No control request was sent, so the verdict is a guess."},
+	{"Provisional", "provisional.go", "The verdict does not wait for a control request, so it is a guess."},
 	{"AfterControl", "after_control.go", "The control requests through the exit have ended, or none could be sent."},
 	{"PerRequest", "amend.go", "The request has waited for control requests, and gets a verdict of its own."},
 	{"Amend", "amend.go", "The request was blamed at first, but may have met a limit."},

@@ -28,7 +28,7 @@ const (
 	TestPausedExit Reason = "Own/test-paused-exit"
 	// TestSite shows whether the site is up, when a paused exit has been rejected for long enough to
 	// be banned. It goes through another exit if one is usable, and otherwise through the paused
-	// one. It does not mean that a ban has followed.
+	// one. It precedes each test of that exit until the site serves a page, and need not end in a ban.
 	TestSite Reason = "Own/test-site-before-ban"
 	// TestBannedExit shows whether a ban is over, while requests wait for an exit.
 	TestBannedExit Reason = "Own/test-banned-exit"
