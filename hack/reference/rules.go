@@ -42,7 +42,7 @@ the fields, and [How the gateway decides](../../how-the-gateway-decides.md) give
 | [Own](#why-the-gateway-sends-a-request-of-its-own) | Why the gateway sends a request of its own |
 | Any other word | [How a rejection got its verdict](#how-a-rejection-gets-its-verdict) |
 
-A try [*counts*](../../guides/diagnose.md#see-which-rule-decided) if it uses up one of the request's [tries](requests.md#retries), which are four unless the Site states ~maxTries~. The request's *wait* is the
+A try [*counts*](requests.md#which-tries-count) if it uses up one of the request's [tries](requests.md#retries), which are four unless the Site states ~maxTries~. The request's *wait* is the
 parameter ~wait~. A *control request* fetches a page that should work, to test an exit.
 `
 

@@ -22,13 +22,15 @@ const (
 	// RecheckExit fetches a URL that another exit has just got through the exit that was rejected
 	// for it.
 	RecheckExit Reason = "Own/recheck-exit"
-	// CheckSilentExit shows on a new connection whether the exit of a silent try reaches the site.
+	// CheckSilentExit shows on a new connection whether the exit of a try reaches the site, once that
+	// try has been silent for two thirds of `--dial-timeout`. If it gets no response either, it can
+	// be listed without a status, and is repeated if these proxies often fail at random.
 	CheckSilentExit Reason = "Own/check-silent-exit"
 	// TestPausedExit shows whether the site accepts a paused or resting exit again.
 	TestPausedExit Reason = "Own/test-paused-exit"
-	// TestSite shows whether the site is up, when a paused exit has been rejected for long enough to
-	// be banned. It goes through another exit if one is usable, and otherwise through the paused
-	// one. It precedes each test of that exit until the site serves a page, and need not end in a ban.
+	// TestSite shows whether the site is up. It is sent each time that a paused exit's test is due,
+	// if that exit has been rejected for long enough to be banned, and the site has served no page
+	// since. It takes another exit, or else the paused one in place of its test. No ban need follow.
 	TestSite Reason = "Own/test-site-before-ban"
 	// TestBannedExit shows whether a ban is over, while requests wait for an exit.
 	TestBannedExit Reason = "Own/test-banned-exit"

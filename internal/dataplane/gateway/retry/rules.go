@@ -29,8 +29,8 @@ const (
 	retryLastAfterLimit Rule = "Retry/last-try-after-limit"
 	// The URL or chance is to blame. The try counts, and the next follows after a short pause.
 	retryMayBeChance Rule = "Retry/may-be-chance"
-	// The request has used up its tries, but gets another after a pause. Several recent requests to
-	// this site were rejected, retries have helped there, or its exit may have met a limit.
+	// The request has used up its tries, but gets another after a pause. Each try that proves little
+	// about the URL earns one, such as a try through the exit that had just rejected the request.
 	retryExtraTry Rule = "Retry/extra-try"
 	// The URL seems forbidden, or the cause is unknown. The try counts, and another exit is tried.
 	retryURLMayBeForbidden Rule = "Retry/url-may-be-forbidden"
