@@ -130,6 +130,9 @@ func TestTransportThatBreaks(t *testing.T) {
 		}
 	})
 
+	// The SSH library wakes a channel's readers before it closes the channel for writing, so the
+	// end of a read does not yet mean that a write fails.
+	eventually.Receive(t, "the end of the SSH connection", dial.Ended(c))
 	eventually.Returns(t, "a write", func() {
 		if _, err := c.Write([]byte("x")); err == nil {
 			t.Error("a write works after the end")

@@ -15,3 +15,8 @@ func NewConn(tcp net.Conn, client *ssh.Client, socket string, every time.Duratio
 	c.Conn = channel
 	return c, err
 }
+
+// Ended returns a channel that is closed when the SSH connection under c has ended.
+func Ended(c net.Conn) <-chan struct{} {
+	return c.(*conn).gone
+}
