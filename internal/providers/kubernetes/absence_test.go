@@ -177,7 +177,8 @@ func TestListOfAllNamespaces(t *testing.T) {
 	w := newT(t)
 	other := newT(t)
 	w.extra = "namespaces: []"
-	o := provider.Owner{Installation: "everywhere", Cluster: "cluster-a"}
+	// The API server is shared, so the installation needs a name that no other run of this test has.
+	o := provider.Owner{Installation: w.namespace, Cluster: "cluster-a"}
 	p := w.providerOf(entry, o)
 	want := map[string]bool{}
 	for i, place := range []*world{w, other} {
