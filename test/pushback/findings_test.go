@@ -17,7 +17,8 @@ func TestTheOperatorLearnsWhatTheSiteDoes(t *testing.T) {
 		"forbids":   func() model { return pages(oneInTen, status(403)) },
 		"errs":      func() model { return pages(oneInTen, status(500)) },
 		"recovered": func() model { return outage(20*time.Second, refused) },
-		"down":      func() model { return outage(time.Hour, status(502)) },
+		// The outage must outlast the hour for which the gateway holds the crawl.
+		"down": func() model { return outage(2*time.Hour, status(502)) },
 	} {
 		t.Run(want, func(t *testing.T) {
 			simulate(t, func(s *setup) check {
