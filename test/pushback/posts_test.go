@@ -43,14 +43,17 @@ func TestABanLosesNoRepeatablePost(t *testing.T) {
 	})
 }
 
+// Each rejection loses a page here, and a ban is found a round of requests later by chance. The lost
+// pages are therefore bounded over the seeds together.
 func TestABanOfOtherPostsReplacesTheExitsAndRepeatsNothing(t *testing.T) {
 	for name, ban := range bansOfQueries {
 		t.Run(name, func(t *testing.T) {
+			var asked, lost int
 			simulate(t, func(s *setup) check {
 				patient(s)
 				s.posts = true
 				b, arrived, twice := ban(s), map[int]bool{}, false
-				b.lost = s.pages / 4
+				b.lost = s.pages
 				s.model = either(func(v *visit) *rejection {
 					twice = twice || v.page() >= 0 && arrived[v.page()]
 					arrived[v.page()] = true
@@ -61,9 +64,15 @@ func TestABanOfOtherPostsReplacesTheExitsAndRepeatsNothing(t *testing.T) {
 					if twice {
 						return errors.New("a POST has reached the site twice")
 					}
+					asked += r.pages
+					lost += r.pages - r.delivered
 					return b.check(r)
 				}
 			})
+
+			if lost > asked/4 {
+				t.Errorf("%d of %d pages were lost, want at most a quarter", lost, asked)
+			}
 		})
 	}
 }
