@@ -96,7 +96,7 @@ func TestRestsHarmNoCrawlOfAListWithALimit(t *testing.T) {
 			return func(r *result) error {
 				crawls++
 				lost += r.pages - r.delivered
-				return bounds{lost: r.pages, rejected: 120, took: 90 * time.Second}.check(r)
+				return bounds{lost: 5, rejected: 120, took: 90 * time.Second}.check(r)
 			}
 		})
 	}

@@ -53,7 +53,7 @@ func TestABanOfOtherPostsReplacesTheExitsAndRepeatsNothing(t *testing.T) {
 				patient(s)
 				s.posts = true
 				b, arrived, twice := ban(s), map[int]bool{}, false
-				b.lost = s.pages
+				b.lost = 3 * s.pages / 10
 				s.model = either(func(v *visit) *rejection {
 					twice = twice || v.page() >= 0 && arrived[v.page()]
 					arrived[v.page()] = true
