@@ -82,9 +82,9 @@ func TestRestsHarmNoCrawlOfAListThatIsNotBanned(t *testing.T) {
 	}.run(t, unchanged)
 }
 
-// Until the gateway has found the limit, a page can meet three empty buckets that have refilled when
-// their control requests arrive, so that it looks forbidden. That happens in about one crawl of 100
-// at a distant site, so the lost pages are bounded over several crawls of each seed together.
+// Before the gateway has found the limit, three exits can be rejected for the same page. If their
+// buckets refill in time for the control requests, the page looks forbidden and is lost. That
+// happens in about one crawl of 100 at a distant site, so the bound is on the total of many crawls.
 func TestRestsHarmNoCrawlOfAListWithALimit(t *testing.T) {
 	const repetitions = 6
 	var crawls, lost int
@@ -102,7 +102,7 @@ func TestRestsHarmNoCrawlOfAListWithALimit(t *testing.T) {
 	}
 
 	if lost > (crawls-1)/2 {
-		t.Errorf("%d crawls lost %d pages, want fewer than one in two crawls", crawls, lost)
+		t.Errorf("%d crawls lost %d pages, want less than half a page per crawl", crawls, lost)
 	}
 }
 

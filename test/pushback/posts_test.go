@@ -43,8 +43,8 @@ func TestABanLosesNoRepeatablePost(t *testing.T) {
 	})
 }
 
-// Each rejection loses a page here, and a ban is found a round of requests later by chance. The lost
-// pages are therefore bounded over the seeds together.
+// These POSTs are not repeated, so each rejection loses a page. About one crawl in 400 at a distant
+// site loses slightly more than a quarter by chance, so that bound is on the total of the seeds.
 func TestABanOfOtherPostsReplacesTheExitsAndRepeatsNothing(t *testing.T) {
 	for name, ban := range bansOfQueries {
 		t.Run(name, func(t *testing.T) {

@@ -29,8 +29,8 @@ func (l leaderChange) RoundTrip(req *http.Request) (*http.Response, error) {
 // A gateway that has lost the rate would send its whole queue at once. The number of rejections
 // cannot show that, because a learned rate also keeps rising until it exceeds the limit.
 //
-// In about one crawl of 200, the rate falls just before the change. The number of requests after it
-// is therefore bounded over the seeds together.
+// About one crawl in 200 sends few requests after the change, because the learned rate can fall by
+// chance just before it. That bound is therefore on the total of the seeds.
 func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 	var crawls, asked int
 	simulate(t, func(s *setup) check {
@@ -56,8 +56,11 @@ func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 
 		return func(r *result) error {
 			crawls++
-			if r.delivered < r.pages || atOnce > mostAtOnce {
-				return fmt.Errorf("%d requests after the change came at once, want at most %d, and every page", atOnce, mostAtOnce)
+			if r.delivered < r.pages {
+				return fmt.Errorf("%d pages were lost, want none", r.pages-r.delivered)
+			}
+			if atOnce > mostAtOnce {
+				return fmt.Errorf("%d requests after the change came at once, want at most %d", atOnce, mostAtOnce)
 			}
 			return nil
 		}
