@@ -163,6 +163,9 @@ func checkStore(t *testing.T, s store.Store, sample storeSample) {
 	l.want("the epoch", l.Epoch(), sample.Epoch)
 
 	l.checkLeases()
+	if id := sample.Leases["renewed"]; id != "" {
+		l.checkRenewedLease(id)
+	}
 	if sample.GatewayBan {
 		l.checkGatewayBan()
 	}
@@ -215,6 +218,13 @@ func (l restored) checkLeases() {
 	extended, err := l.ReportGateway(l.t.Context(), lease.GatewayReport{Gateway: "gateway", Extend: map[string]time.Duration{l.ids["session"]: time.Hour}})
 	must(l.t, err)
 	l.want("the leases that the gateway can extend", len(extended), 1)
+}
+
+func (l restored) checkRenewedLease(id string) {
+	got, err := l.Get(id, principal)
+	must(l.t, err)
+	l.want("the ends of a renewed lease for its gateway and its principal", []time.Time{got.GatewayUntil, got.ExpiresAt},
+		[]time.Time{sampleTime().Add(century / 2), sampleTime().Add(century)})
 }
 
 func (l restored) cooldowns(target string) (out []string) {

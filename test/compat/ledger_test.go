@@ -68,6 +68,7 @@ func startLedger(t *testing.T, s store.Store, hold time.Duration) *ledger {
 	l.put("fast", proxyOptions{group: "pair"})
 	l.put("slow", proxyOptions{group: "pair", latency: time.Second})
 	l.put("rotating", proxyOptions{external: true, rotating: true})
+	l.put("renewed", proxyOptions{})
 
 	var err error
 	l.Ledger, err = lease.New(lease.Options{
@@ -164,6 +165,7 @@ func (l *ledger) fill() map[string]string {
 		must(t, err)
 		ids[name] = granted.ID
 	}
+	ids["renewed"] = l.outlastGateway()
 
 	l.put("capped", proxyOptions{cap: 5})
 	l.fleet.Remove(named("gone"), "uid-gone")
@@ -176,4 +178,17 @@ func (l *ledger) fill() map[string]string {
 	must(t, l.ReportProxy(ctx, l.key("plain"), lease.Report{Principal: principal, Result: lease.ResultRateLimited, Target: "other.example"}))
 	must(t, l.Report(ctx, ids["spent"], lease.Report{Principal: principal, Result: lease.ResultBanned}))
 	return ids
+}
+
+// outlastGateway returns the ID of a lease that its principal has renewed beyond the time for which
+// a gateway may use it.
+func (l *ledger) outlastGateway() string {
+	req := lease.Request{TTL: century / 2, Principal: principal, Gateway: "gateway", Session: lease.Session{ID: "renewed"}}
+	req.Selector = map[string]string{"name": "renewed"}
+	granted, err := l.Acquire(l.t.Context(), req)
+	must(l.t, err)
+
+	_, err = l.Renew(l.t.Context(), granted.ID, principal, century)
+	must(l.t, err)
+	return granted.ID
 }

@@ -45,7 +45,9 @@ type usageStore struct {
 	// perRequest is the Budget that also counts the price of requests whose responses are pending,
 	// although the vendor might not bill them.
 	perRequest *budget.Spec
-	stop       func()
+	// older is the monthly Budget that also has spending in the month before the sample begins.
+	older *budget.Spec
+	stop  func()
 }
 
 // openUsageStore takes url as the value of --lease-store, so that the operator must also find the
@@ -56,6 +58,7 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 		daily:      &budget.Spec{ID: "uid-daily", Period: budget.Day, Measure: budget.Cost, Limit: int64(20 * money.Unit)},
 		monthly:    &budget.Spec{ID: "uid-monthly", Period: budget.Month, Measure: budget.Bytes, Limit: 50_000},
 		perRequest: &budget.Spec{ID: "uid-per-request", Period: budget.Day, Measure: budget.Cost, Limit: int64(20 * money.Unit)},
+		older:      &budget.Spec{ID: "uid-older", Period: budget.Month, Measure: budget.Bytes, Limit: 50_000},
 	}
 
 	options, err := operator.ParseFlags("--lease-store=" + url)
@@ -67,7 +70,7 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 	})
 	must(t, err)
 
-	s.Budgets.SetBudgets([]*budget.Spec{s.daily, s.monthly, s.perRequest})
+	s.Budgets.SetBudgets([]*budget.Spec{s.daily, s.monthly, s.perRequest, s.older})
 	s.stop = background(t, s.Keeper.Start)
 
 	eventually.True(t, "the usage store being loaded", func() bool {
@@ -119,12 +122,16 @@ func (s *usageStore) rent() {
 	s.Archive.SetFleet([]*fleet.Proxy{p})
 }
 
+func monthBeforeSample() time.Time { return sampleTime().AddDate(0, -1, 0) }
+
 func fillUsageStore(t *testing.T, url string) {
 	s := openUsageStore(t, url, sampleTime())
 	defer s.stop()
 	s.rent()
 	s.Archive.Add("shop-crawler", site, "crawl/pool/own", figures(1))
 	s.settle("earlier", "", spend(2))
+	s.Budgets.Settle("earlier", []budget.Spending{{Budget: s.older.ID, Total: spend(4)}}, false, monthBeforeSample())
+	s.Budgets.Status(s.older, sampleTime()) // This makes the account leave that month.
 
 	s.clock.Step(usageSpan)
 	s.Archive.Add("news-crawler", "news.example", "crawl/source/acme", figures(3))
@@ -180,6 +187,20 @@ func checkUsageStore(t *testing.T, r release, url string) {
 	s.checkPendingPrice(r)
 	s.checkUsage(r)
 	s.checkEarlierDay(r)
+	s.checkEarlierMonth(r)
+}
+
+// checkEarlierMonth is like checkEarlierDay for the month before the sample.
+func (s *usageStore) checkEarlierMonth(r release) {
+	withoutEarlierMonths := []string{"d928ec2", "3900f45b", "dc8f7f57", "f1c54f7e", "b67b3b75"}
+	if slices.Contains(withoutEarlierMonths, filepath.Base(string(r))) {
+		return
+	}
+
+	s.Budgets.Status(s.older, sampleTime().AddDate(0, 2, 0))
+	if got, _ := s.Budgets.Status(s.older, monthBeforeSample()); got.Spent != spend(4) {
+		s.t.Errorf("in the month before the sample, the Budget has spent %+v, want %+v", got.Spent, spend(4))
+	}
 }
 
 // checkEarlierDay checks that the spending of the sample's first day is still known. It asks for a
