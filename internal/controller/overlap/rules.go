@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/resourceversion"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -34,7 +36,7 @@ func (h *hold) left(now time.Time) time.Duration { return max(0, h.until.Sub(now
 // extend begins the hold again because the other installation has been seen.
 func (h *hold) extend(now time.Time) {
 	if h.left(now) == 0 {
-		h.length = min(max(2*h.length, firstHold), maxHold)
+		h.length = backoff.Doubling{First: firstHold, Limit: maxHold}.Next(h.length)
 	}
 	h.until = now.Add(h.length)
 }

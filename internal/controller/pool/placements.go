@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -130,7 +131,9 @@ func (d *decision) fail(p *placement, m *member) {
 	p.failure.Capacity = min(p.failure.Capacity, int32Of(d.instances[p.spec.Provider]))
 }
 
-func skipAfter(failures int32) time.Duration { return min(firstSkip<<min(failures-1, 8), longestSkip) }
+func skipAfter(failures int32) time.Duration {
+	return backoff.Doubling{First: firstSkip, Limit: longestSkip}.After(int(failures) - 1)
+}
 
 func (p *placement) atQuota() bool {
 	return p.skipped && p.failure.Reason == v1alpha1.ReasonQuotaExceeded

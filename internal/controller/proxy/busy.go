@@ -9,6 +9,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
@@ -39,7 +40,7 @@ func (ps *pass) requeueBusy() outcome {
 		if left := provider.RetryAfter(ps.err); left > 0 {
 			return ps.requeueWithin(left)
 		}
-		return ps.requeueJittered(backoff{busyFirst, busyLimit}.wait(ps.r.memory.countBusy(ps.key)))
+		return ps.requeueJittered(backoff.Doubling{First: busyFirst, Limit: busyLimit}.After(ps.r.memory.countBusy(ps.key)))
 	}}
 }
 

@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -76,6 +77,6 @@ func (ps *pass) earlyDeathWait() time.Duration {
 	if r == nil || r.Count < 2 {
 		return 0
 	}
-	wait := backoff{earlyWait, earlyLimit}.wait(int(r.Count) - 2)
+	wait := backoff.Doubling{First: earlyWait, Limit: earlyLimit}.After(int(r.Count) - 2)
 	return wait - ps.r.Clock.Since(r.LastTime.Time)
 }

@@ -12,6 +12,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
@@ -30,7 +31,7 @@ const unconfirmedMessage = "waiting to confirm that the previous attempt left no
 // for the retry.
 type failure struct {
 	reason, message string
-	backoff
+	delay           backoff.Doubling
 	// backendDelay is true if the backend itself specified the retry delay, for example with
 	// Retry-After.
 	backendDelay bool
@@ -45,15 +46,20 @@ func (ps *pass) failureOf(err error) failure {
 	f := failure{message: provider.Cause(err)}
 	switch provider.Class(err) {
 	case provider.ErrQuotaExceeded:
-		f.reason, f.first, f.limit = v1alpha1.ReasonQuotaExceeded, ps.r.Intervals.QuotaRetry, ps.r.Intervals.QuotaRetry
+		f.reason = v1alpha1.ReasonQuotaExceeded
+		f.delay = backoff.Doubling{First: ps.r.Intervals.QuotaRetry, Limit: ps.r.Intervals.QuotaRetry}
 	case provider.ErrPermanent:
-		f.reason, f.first, f.limit = v1alpha1.ReasonPermanentError, 10*time.Minute, permanentRetryLimit
+		f.reason = v1alpha1.ReasonPermanentError
+		f.delay = backoff.Doubling{First: 10 * time.Minute, Limit: permanentRetryLimit}
 	case provider.ErrConflict:
-		f.reason, f.first, f.limit = v1alpha1.ReasonConflict, 10*time.Minute, permanentRetryLimit
+		f.reason = v1alpha1.ReasonConflict
+		f.delay = backoff.Doubling{First: 10 * time.Minute, Limit: permanentRetryLimit}
 	case provider.ErrDenied:
-		f.reason, f.first, f.limit = v1alpha1.ReasonProviderUnavailable, time.Minute, 15*time.Minute
+		f.reason = v1alpha1.ReasonProviderUnavailable
+		f.delay = backoff.Doubling{First: time.Minute, Limit: 15 * time.Minute}
 	default:
-		f.reason, f.first, f.limit = v1alpha1.ReasonProvisioning, time.Second, 5*time.Minute
+		f.reason = v1alpha1.ReasonProvisioning
+		f.delay = backoff.Doubling{First: time.Second, Limit: 5 * time.Minute}
 	}
 
 	switch r := provider.Reason(err); r {
@@ -67,8 +73,8 @@ func (ps *pass) failureOf(err error) failure {
 		// Add a ninth, so that the jitter of up to -10% never makes the delay shorter than the
 		// backend requested.
 		after = min(after, time.Hour)
-		f.first = after + after/9 + time.Millisecond
-		f.limit, f.breakerOpen = f.first, instrument.IsShut(err)
+		f.delay.First = after + after/9 + time.Millisecond
+		f.delay.Limit, f.breakerOpen = f.delay.First, instrument.IsShut(err)
 		f.backendDelay = !f.breakerOpen
 	}
 
@@ -81,7 +87,7 @@ func (ps *pass) failureOf(err error) failure {
 func (ps *pass) recordFailure(err error) (wait time.Duration) {
 	f := ps.failureOf(err)
 	recorded := ptr.Deref(ps.p.Status.Latch, v1alpha1.Latch{})
-	wait = ps.r.jitter(f.wait(int(recorded.Attempts)))
+	wait = ps.r.jitter(f.delay.After(int(recorded.Attempts)))
 	if f.backendDelay {
 		ps.r.memory.startCooldown(ps.key, ps.r.Clock.Now().Add(wait))
 	}

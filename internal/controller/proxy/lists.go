@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -47,7 +48,7 @@ type ticket struct {
 
 // instances returns the provider's instances that are labeled with the request's Proxy UID, or how
 // long to wait before asking again. It calls list if the next list call is due.
-func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now time.Time, pause backoff,
+func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now time.Time, pause backoff.Doubling,
 	list func() (provider.Listing, error),
 ) (found []provider.Instance, wait time.Duration, err error) {
 	mine, waiting, wait := s.signUp(key, req, now, pause)
@@ -70,7 +71,7 @@ func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now t
 // result. If the ticket has no result yet, signUp also returns either the tickets for which the
 // caller must now make the list call, or how long to wait.
 func (s *sharedLists) signUp(
-	key types.NamespacedName, req listRequest, now time.Time, pause backoff,
+	key types.NamespacedName, req listRequest, now time.Time, pause backoff.Doubling,
 ) (mine *ticket, waiting []*ticket, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,11 +92,11 @@ func (s *sharedLists) signUp(
 	if wait := schedule.next.Sub(now); wait > 0 {
 		return mine, nil, wait
 	}
-	if now.Sub(schedule.next) > pause.wait(schedule.inRow) {
+	if now.Sub(schedule.next) > pause.After(schedule.inRow) {
 		schedule.inRow = 0
 	}
 
-	s.schedules[req.provider] = listSchedule{now.Add(pause.wait(schedule.inRow)), schedule.inRow + 1}
+	s.schedules[req.provider] = listSchedule{now.Add(pause.After(schedule.inRow)), schedule.inRow + 1}
 	for _, t := range s.tickets {
 		if !t.served && t.provider == req.provider && t.revision == req.revision {
 			waiting = append(waiting, t)
@@ -137,8 +138,8 @@ func (ps *pass) remaining(ctx context.Context) (found []provider.Instance, wait 
 		ps.handle.Name, ps.handle.Revision, string(ps.p.UID),
 		attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()},
 	}
-	return ps.r.lists.instances(ps.key, req, ps.r.Clock.Now(), backoff{
-		time.Second, ps.r.Intervals.DeletionPoll,
+	return ps.r.lists.instances(ps.key, req, ps.r.Clock.Now(), backoff.Doubling{
+		First: time.Second, Limit: ps.r.Intervals.DeletionPoll,
 	}, func() (provider.Listing, error) {
 		ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 		defer cancel()

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"pgregory.net/rapid"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -36,7 +37,7 @@ func TestSharedLists_ServeOnlyListsThatStartAfterTheRequest(t *testing.T) {
 			req := listRequest{provider: "p", uid: uid, attempt: attemptKey{attempt: attempts[uid]}}
 			found, wait, _ := s.instances(types.NamespacedName{
 				Name: uid,
-			}, req, now, backoff{time.Second, 10 * time.Second}, func() (l provider.Listing, _ error) {
+			}, req, now, backoff.Doubling{First: time.Second, Limit: 10 * time.Second}, func() (l provider.Listing, _ error) {
 				started++
 				for _, uid := range uids {
 					l.Instances = append(l.Instances, provider.Instance{

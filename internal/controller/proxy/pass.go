@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
@@ -139,11 +140,11 @@ func (ps *pass) requeueJittered(d time.Duration) ctrl.Result {
 // the backend requested the delay, nothing shortens it, not even an edit of the Proxy.
 func (ps *pass) retry(f failure, n int) ctrl.Result {
 	if f.backendDelay {
-		d := ps.r.jitter(f.wait(n))
+		d := ps.r.jitter(f.delay.After(n))
 		ps.r.memory.startCooldown(ps.key, ps.r.Clock.Now().Add(d))
 		return requeueAfter(d)
 	}
-	res := ps.requeueJittered(f.wait(n))
+	res := ps.requeueJittered(f.delay.After(n))
 	ps.r.memory.setBackoffEnd(ps.key, ps.r.Clock.Now().Add(res.RequeueAfter))
 	return res
 }
@@ -153,7 +154,7 @@ func (ps *pass) retry(f failure, n int) ctrl.Result {
 // then, because the breaker keeps the call from reaching the backend.
 func (ps *pass) retryWithBackoff(f failure) ctrl.Result {
 	if f.breakerOpen {
-		return ps.requeueJittered(f.wait(0))
+		return ps.requeueJittered(f.delay.After(0))
 	}
 	return ps.retry(f, ps.countFailure())
 }
@@ -190,7 +191,7 @@ func (ps *pass) steady() ctrl.Result {
 // limit while the state is unchanged.
 func (ps *pass) poll(limit time.Duration) ctrl.Result {
 	n := ps.r.memory.countPoll(ps.key, ps.observed)
-	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
+	return ps.requeueJittered(backoff.Doubling{First: time.Second, Limit: limit}.After(n))
 }
 
 // recoveryPoll is the delay before the first poll after a Create or Delete call that is part of
@@ -205,7 +206,7 @@ func (ps *pass) pollAfterCall(limit time.Duration) ctrl.Result {
 	if n == 0 && ps.p.Status.RecoveringSince != nil {
 		return ps.requeueJittered(recoveryPoll)
 	}
-	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
+	return ps.requeueJittered(backoff.Doubling{First: time.Second, Limit: limit}.After(n))
 }
 
 // jitter randomly changes d by up to 10% in either direction, so that Proxies that were created

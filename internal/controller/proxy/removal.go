@@ -11,6 +11,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -148,7 +149,7 @@ func (ps *pass) deleteFailed(reason string, err error) outcome {
 	now := ps.r.Clock.Now()
 	n := 0
 	ps.withRemoval(func(r *removal) { n = r.fail(now) })
-	wait := ps.r.jitter(f.wait(n))
+	wait := ps.r.jitter(f.delay.After(n))
 	if f.backendDelay {
 		wait = ps.retry(f, n).RequeueAfter
 	}
@@ -185,7 +186,7 @@ func (ps *pass) lookupFailed(err error) outcome {
 func (ps *pass) removalFailure(err error) failure {
 	f := ps.failureOf(err)
 	if !f.backendDelay && !f.breakerOpen {
-		f.first, f.limit = time.Second, deletionRetryLimit
+		f.delay = backoff.Doubling{First: time.Second, Limit: deletionRetryLimit}
 	}
 	return f
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 // These are the errors that Await and Certificate return when no certificate can be issued. Their
@@ -178,7 +180,7 @@ func (i *Issuer) Run(ctx context.Context) {
 
 		if s.due(i.o.Clock.Now()) && !i.renew(ctx, s) {
 			wait = retry
-			retry = min(2*retry, longestRetry)
+			retry = backoff.Doubling{First: firstRetry, Limit: longestRetry}.Next(retry)
 		}
 		i.pause(ctx, s.authority, wait)
 	}

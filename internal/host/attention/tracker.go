@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -113,7 +115,7 @@ func (r *record) advance(now time.Time, present bool) {
 	case r.state == settling && lasted >= settle:
 		enter(open)
 		r.told = nil
-		r.quiet = min(max(2*r.quiet, firstQuiet), longestQuiet)
+		r.quiet = backoff.Doubling{First: firstQuiet, Limit: longestQuiet}.Next(r.quiet)
 	case r.state == open && !present:
 		enter(fading)
 	case r.state == fading && present:

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -101,7 +103,8 @@ func (c *child) supervise(ctx context.Context, notes io.Writer) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
-	for delay := firstRestartDelay; ; delay = min(2*delay, lastRestartDelay) {
+	restarts := backoff.Doubling{First: firstRestartDelay, Limit: lastRestartDelay}
+	for delay := firstRestartDelay; ; delay = restarts.Next(delay) {
 		started := time.Now()
 		if c.err = c.run(ctx); ctx.Err() != nil || !c.serving.Load() {
 			return

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -28,7 +30,7 @@ func pauseAfter(err error, number, retries int) (time.Duration, bool) {
 	case retries == maxPageRetries || status.retryAfter > longestPagePause:
 		return 0, false
 	}
-	return max(status.retryAfter, time.Second<<retries), true
+	return max(status.retryAfter, backoff.Doubling{First: time.Second, Limit: longestPagePause}.After(retries)), true
 }
 
 // getPatiently waits out a rate limit between two pages. A download that began again would meet the

@@ -3,12 +3,16 @@ package importer
 import (
 	"errors"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
 	// firstRetry is the least time between two downloads unless --refresh is shorter. It doubles
 	// while they fail or do not help.
 	firstRetry = 15 * time.Second
+	// longestRetry, which is about 11 days, bounds that doubling. --refresh usually ends it sooner.
+	longestRetry = firstRetry << 16
 	// missingInterval is how soon a file is read again that lacks some of its earlier entries, so
 	// that they are dropped.
 	missingInterval = 5 * time.Second
@@ -67,7 +71,9 @@ func (s *schedule) isDue(now time.Time, noneWorks func() bool) bool {
 	return now.Sub(s.last) >= s.retryDelay()
 }
 
-func (s *schedule) retryDelay() time.Duration { return firstRetry << min(max(s.retries-1, 0), 16) }
+func (s *schedule) retryDelay() time.Duration {
+	return backoff.Doubling{First: firstRetry, Limit: longestRetry}.After(s.retries - 1)
+}
 
 // startFromCopy takes the error of the first download, in whose place the last good list is used.
 func (s *schedule) startFromCopy(now time.Time, err error) {

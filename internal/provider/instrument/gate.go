@@ -1,6 +1,10 @@
 package instrument
 
-import "time"
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
+)
 
 // shut is the state of a circuit breaker: whether it has tripped, and why.
 type shut int
@@ -26,14 +30,10 @@ const (
 
 // waitAfter returns the backoff after the n-th consecutive failure, counted from 0.
 func (s shut) waitAfter(n int) time.Duration {
-	first, limit := silenceFirst, silenceLimit
 	if s == shutDenied {
-		first, limit = deniedFirst, deniedLimit
+		return backoff.Doubling{First: deniedFirst, Limit: deniedLimit}.After(n)
 	}
-	if n >= 10 {
-		return limit
-	}
-	return min(first<<n, limit)
+	return backoff.Doubling{First: silenceFirst, Limit: silenceLimit}.After(n)
 }
 
 // gate is a circuit breaker that stops calls to a failing backend. After each backoff period, it lets

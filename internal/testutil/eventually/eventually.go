@@ -8,6 +8,8 @@ package eventually
 import (
 	"errors"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 // DefaultLimit is how long the functions of this package wait. It is below the operator's default
@@ -34,7 +36,8 @@ type Within time.Duration
 // call begins after the limit, so a machine that was suspended for the whole time still gets one check.
 func (w Within) Poll(check func() error) error {
 	deadline := time.Now().Add(time.Duration(w))
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	pauses := backoff.Doubling{First: minPause, Limit: maxPause}
+	for pause := minPause; ; pause = pauses.Next(pause) {
 		last := time.Now().After(deadline)
 		if err := check(); err == nil || last {
 			return err

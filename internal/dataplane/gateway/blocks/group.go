@@ -6,6 +6,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -139,7 +140,7 @@ func (b breaker) next(e groupEvent, quarantineLimit int, now time.Time) breaker 
 	case newcomerRefused:
 		if b.phase != blocked && !b.boughtAt.IsZero() {
 			b.boughtAt = time.Time{}
-			b.interval = min(max(2*b.interval, firstInterval), longestInterval)
+			b.interval = backoff.Doubling{First: firstInterval, Limit: longestInterval}.Next(b.interval)
 			b.nextPurchase = now.Add(b.interval)
 		}
 	case prohibited:

@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 // This file is about a refused exit that no ban would replace, such as an entry of a list. Doing
@@ -41,7 +42,8 @@ func (r *rest) next(now time.Time) rest {
 	if r.ends.Sub(now) > firstRest/2 {
 		return *r
 	}
-	return rest{count: r.count + 1, ends: now.Add(min(firstRest<<(2*min(r.count, 3)), longestRest))}
+	length := backoff.Doubling{First: firstRest, Limit: longestRest}.After(2 * r.count)
+	return rest{count: r.count + 1, ends: now.Add(length)}
 }
 
 // extend makes the exit rest at least until that time, without counting a rest.

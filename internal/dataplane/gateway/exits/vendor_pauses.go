@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -74,7 +75,7 @@ func (p vendorPause) afterLimit(l *vendorLimit, now time.Time) vendorPause {
 	// the requests that may still succeed.
 	isSeries := p.series >= shortestSeries && p.series > float64(l.otherTries)
 	isFailedTest := l.sent.Before(p.testedUntil)
-	length := min(max(2*p.length, firstVendorPause), longestVendorPause)
+	length := backoff.Doubling{First: firstVendorPause, Limit: longestVendorPause}.Next(p.length)
 	switch {
 	case l.sent.Before(p.until):
 		// Requests that meet the vendor's limit at the same time cause only one pause, but they can

@@ -14,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -42,7 +43,8 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 	logged := ""
 	wasSilent, snapshotTimeout := false, watchTimeout
 	epoch := "" // The epoch of the operator to which the gateway is connected.
-	for delay := firstReconnectDelay; ; delay = min(2*delay, maxReconnectDelay) {
+	reconnects := backoff.Doubling{First: firstReconnectDelay, Limit: maxReconnectDelay}
+	for delay := firstReconnectDelay; ; delay = reconnects.Next(delay) {
 		err := c.watch(ctx, wasSilent, snapshotTimeout, func(u *gatewayapi.Update, snapshot bool) {
 			apply(u, snapshot)
 			if snapshot {
@@ -61,7 +63,7 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 		}
 
 		if epoch == "" && errors.Is(err, errSilent) {
-			snapshotTimeout = min(2*snapshotTimeout, maxSnapshotTimeout)
+			snapshotTimeout = backoff.Doubling{First: watchTimeout, Limit: maxSnapshotTimeout}.Next(snapshotTimeout)
 		}
 		epoch = ""
 		lost()

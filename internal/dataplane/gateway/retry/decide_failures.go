@@ -94,14 +94,14 @@ func (s *State) afterFailure(e *Event) Action {
 	case sameExit:
 		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.SiteHasWorked {
 			// The site may enforce a rate limit by closing connections, so the retry is delayed.
-			a.NotBefore = s.resumeAfter(forLimit.after(s.blocked.spent-1), e.Now)
+			a.NotBefore = s.resumeAfter(forLimit.After(s.blocked.spent-1), e.Now)
 		}
 	case otherExit:
 		if s.failures.exits >= triesPerTier && e.HasDearer && t.blame != exits.BlameCertificate {
 			a.Rule = retryTierFailed
 			a.next = higherTier
 		}
-		pause := forRecovery.after(s.blocked.spent - 1)
+		pause := forRecovery.After(s.blocked.spent - 1)
 		if t.unreachable && a.next != higherTier && s.blocked.spent > 1 && e.Now.Add(pause).Before(s.Deadline) {
 			a.NotBefore = e.Now.Add(pause)
 		}
@@ -259,7 +259,7 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.again = help == otherExit && t.isWorthRepeating()
 	f.retry = 0
 	if t.unreachable && help == otherExit {
-		f.retry = forRecovery.after(f.exits)
+		f.retry = forRecovery.After(f.exits)
 	}
 
 	if t.blame == exits.BlameNobody {

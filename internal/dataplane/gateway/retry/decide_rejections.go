@@ -121,18 +121,18 @@ func (s *State) afterExitsFault(e *Event) Action {
 	case b.sign.HasRetryAfter && b.free >= quickEnds:
 		// A site may keep asking for the same short wait for ever, so the pauses grow.
 		rule = retryWaitIsStatedAgain
-		pause = forFalseEnd.after(b.free - quickEnds)
+		pause = forFalseEnd.After(b.free - quickEnds)
 	case e.Guest && b.free >= quickAsGuest:
 		// The host only seems to belong to a hosting platform with a shared rate limit, and may
 		// reject every client. The request therefore pauses, and requests for the platform's other
 		// hosts test that limit instead.
 		rule = retryPlatformMayLimit
-		pause = forGuest.after(b.free - quickAsGuest)
+		pause = forGuest.After(b.free - quickAsGuest)
 	case b.free > quickFree:
 		// The rate limit is probably not per address. The request pauses, so that it does not use
 		// up its tries on a long list of exits.
 		rule = retryManyRejections
-		pause = forLimit.after((b.free - quickFree) / 3)
+		pause = forLimit.After((b.free - quickFree) / 3)
 	case e.Verdict == blocks.ProbablyOccasional && b.byChance > 0 &&
 		b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries:
 		// The next try may be the request's last, so the pause is long enough to outlast a limit on
@@ -142,7 +142,7 @@ func (s *State) afterExitsFault(e *Event) Action {
 	case e.Strikes > 0 && e.Verdict != blocks.Paused:
 		// Changing the exit without a pause has not helped.
 		rule = retryQuickTryFailed
-		pause = e.restOf(forRecovery.after(e.Strikes - 1))
+		pause = e.restOf(forRecovery.After(e.Strikes - 1))
 	}
 	return Action{Step: Retry, Rule: rule, NotBefore: s.resumeAfter(pause, e.Now)}
 }
@@ -152,7 +152,7 @@ func (s *State) afterExitsFault(e *Event) Action {
 // because only then may that tier do better.
 func (s *State) afterChance(e *Event) Action {
 	b := &s.blocked
-	pause := e.restOf(forLuck.after(b.byChance + e.Strikes))
+	pause := e.restOf(forLuck.After(b.byChance + e.Strikes))
 	if b.sign.Outcome == site.Limited {
 		// The rate limit may apply to only a part of the site, so the request waits as long as the
 		// site has asked.
@@ -228,7 +228,7 @@ func (s *State) afterForbidden(e *Event) Action {
 		return s.abandon(e, stopNoTriesLeft)
 	}
 
-	later := s.resumeAfter(forRecovery.after(b.spent-1), e.Now)
+	later := s.resumeAfter(forRecovery.After(b.spent-1), e.Now)
 	tierHasFailed := e.Unpromising || b.inTier >= triesPerTier
 	staysInTier := !e.HasDearer || mayBeLimit
 	switch {

@@ -92,7 +92,7 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 		// The proxy may have refused the connection because it was full, so the request gets one
 		// extra try.
 		s.brief.waitedForRoom = true
-		return Action{Step: Retry, Rule: retryProxyWasFull, next: sameExits, NotBefore: e.Now.Add(forLuck.first)}, true
+		return Action{Step: Retry, Rule: retryProxyWasFull, next: sameExits, NotBefore: e.Now.Add(forLuck.First)}, true
 	}
 
 	s.brief.tries++

@@ -156,7 +156,7 @@ func (s *State) outlastsOutage(e *Event) bool {
 // failures of the last round. No proxy is blamed for those failures.
 func (s *State) beginRound(e *Event) Action {
 	o := &s.outage
-	resume := s.resumeAfter(forProxies.after(o.rounds), e.Now)
+	resume := s.resumeAfter(forProxies.After(o.rounds), e.Now)
 	o.state = roundBegun
 	o.rounds++
 	o.tries += s.failures.tries()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -73,7 +74,7 @@ func after(old, fetched *file, now time.Time) *file {
 		return &file{rules: old.rules, expires: now.Add(longestRetry)}
 	}
 
-	next := &file{state: failing, retry: min(max(2*old.retry, firstRetry), longestRetry)}
+	next := &file{state: failing, retry: backoff.Doubling{First: firstRetry, Limit: longestRetry}.Next(old.retry)}
 	next.expires = now.Add(next.retry)
 	if old.state == unreachable {
 		next.state = fetched.state

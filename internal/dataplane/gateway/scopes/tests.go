@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 const (
@@ -47,11 +48,10 @@ func (t *Tracker) BeginTest(r *Request, by Dimension) bool {
 		return false
 	}
 
-	const mostDoublings = 6
 	own := &t.tests[by]
 	own.next = policy.Later(r.Sent.Add(testInterval), tested.end)
 	if by == ByOwner {
-		own.next = r.Sent.Add(min(firstOwnerInterval<<min(own.unserved, mostDoublings), testInterval))
+		own.next = r.Sent.Add(backoff.Doubling{First: firstOwnerInterval, Limit: testInterval}.After(own.unserved))
 	}
 	own.unserved++
 	return true

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 )
 
 // Recheck is how often a waiting request checks its situation again without being woken. This is
@@ -84,7 +86,7 @@ func (b *Backoff) Repeated(now time.Time) bool { return b.failures > 1 && b.Acti
 // ignored, so that tries that fail together count once.
 func (b *Backoff) Fail(now time.Time) {
 	if !b.Active(now) {
-		b.until = now.Add(min(firstBackoff<<min(b.failures, 8), longestBackoff))
+		b.until = now.Add(backoff.Doubling{First: firstBackoff, Limit: longestBackoff}.After(b.failures))
 		b.failures++
 	}
 }

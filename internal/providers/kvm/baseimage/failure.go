@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/backoff"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
@@ -86,9 +87,6 @@ func (f *Failure) backoff(n int) time.Duration {
 	if f.Class == provider.ErrPermanent {
 		return maxBackoff
 	}
-	wait := firstBackoff
-	for ; n > 1 && wait < maxBackoff; n-- {
-		wait *= 2
-	}
+	wait := backoff.Doubling{First: firstBackoff, Limit: maxBackoff}.After(n - 1)
 	return min(max(wait, f.asked), maxBackoff)
 }

@@ -2,17 +2,6 @@ package proxy
 
 import "time"
 
-// backoff is a delay that starts at first and doubles up to limit.
-type backoff struct{ first, limit time.Duration }
-
-// wait returns the delay after n earlier failures.
-func (b backoff) wait(n int) time.Duration {
-	if n > 20 { // a larger shift could overflow
-		return b.limit
-	}
-	return min(b.first<<n, b.limit)
-}
-
 // streak counts consecutive failures.
 type streak struct {
 	failures int
