@@ -1,7 +1,6 @@
 package affinity
 
 import (
-	"container/list"
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
@@ -35,11 +34,9 @@ const (
 )
 
 type entry[V comparable] struct {
-	key       key
-	principal string
-	value     V
-	quality   quality
-	expires   time.Time
+	value   V
+	quality quality
+	expires time.Time
 }
 
 // table is a bounded map from keys to values, whose entries expire. When it is full, the
@@ -53,21 +50,14 @@ type table[V comparable] struct {
 	// see that the table is empty without computing a hash or taking the mutex.
 	lastExpiry atomic.Int64
 
-	mu      sync.Mutex
-	entries map[key]*list.Element
-	// byPrincipal has the entries of each principal, in the order in which they expire.
-	byPrincipal map[string]*list.List
+	mu sync.Mutex
+	// entries have the size 1. An entry counts as used only when its lifetime restarts, so the
+	// entries of each principal are in the order in which they expire.
+	entries fair.LRU[key, entry[V]]
 }
 
 func newTable[V comparable](limit int, lifetime time.Duration, e expiry) *table[V] {
-	return &table[V]{
-		salt:        maphash.MakeSeed(),
-		limit:       limit,
-		lifetime:    lifetime,
-		expiry:      e,
-		entries:     map[key]*list.Element{},
-		byPrincipal: map[string]*list.List{},
-	}
+	return &table[V]{salt: maphash.MakeSeed(), limit: limit, lifetime: lifetime, expiry: e}
 }
 
 func (t *table[V]) key(c *exits.Client, site, name, value string) key {
@@ -80,64 +70,46 @@ func (t *table[V]) get(k key, now time.Time) (value V, _ quality) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	element := t.entries[k]
-	if element == nil || !t.entryOf(element).expires.After(now) {
+	e := t.entries.Get(k)
+	if e.quality == unknown || !e.expires.After(now) {
 		return value, unknown
 	}
 	if t.expiry == fromLastUse {
-		t.renew(element, now)
+		t.store("", k, e, now) // The entry keeps its principal.
 	}
-	return t.entryOf(element).value, t.entryOf(element).quality
+	return e.value, e.quality
 }
 
 func (t *table[V]) put(principal string, k key, value V, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for own := t.byPrincipal[principal]; own != nil && own.Len() > 0 && !t.entryOf(own.Front()).expires.After(now); {
-		t.remove(own.Front())
-	}
-	element := t.entries[k]
-	if element == nil {
-		element = t.add(&entry[V]{key: k, principal: principal, value: value, quality: unique})
-	}
-
-	if e := t.entryOf(element); e.value != value {
-		e.value = value
+	t.dropExpired(principal, now)
+	e := t.entries.Get(k)
+	switch {
+	case e.quality == unknown:
+		t.entries.TrimLargest(principal, t.limit-1)
+		e.quality = unique
+	case e.value != value:
 		e.quality = ambiguous
 	}
-	t.renew(element, now)
+	e.value = value
+	t.store(principal, k, e, now)
 }
 
-func (t *table[V]) add(e *entry[V]) *list.Element {
-	if len(t.entries) >= t.limit {
-		t.remove(t.byPrincipal[fair.Largest(t.byPrincipal, (*list.List).Len, e.principal)].Front())
+func (t *table[V]) dropExpired(principal string, now time.Time) {
+	for t.entries.Held(principal) > 0 {
+		oldest := t.entries.Oldest(principal)
+		if t.entries.Get(oldest).expires.After(now) {
+			return
+		}
+		t.entries.Delete(oldest)
 	}
-	if t.byPrincipal[e.principal] == nil {
-		t.byPrincipal[e.principal] = list.New()
-	}
-	t.entries[e.key] = t.byPrincipal[e.principal].PushBack(e)
-	return t.entries[e.key]
 }
 
-func (t *table[V]) renew(element *list.Element, now time.Time) {
-	e := t.entryOf(element)
+// store saves e with a full lifetime.
+func (t *table[V]) store(principal string, k key, e entry[V], now time.Time) {
 	e.expires = now.Add(t.lifetime)
-	t.byPrincipal[e.principal].MoveToBack(element)
+	t.entries.Put(principal, k, e, 1)
 	t.lastExpiry.Store(max(t.lastExpiry.Load(), e.expires.UnixNano()))
-}
-
-func (t *table[V]) remove(element *list.Element) {
-	e := t.entryOf(element)
-	own := t.byPrincipal[e.principal]
-	own.Remove(element)
-	delete(t.entries, e.key)
-	if own.Len() == 0 {
-		delete(t.byPrincipal, e.principal)
-	}
-}
-
-func (*table[V]) entryOf(element *list.Element) *entry[V] {
-	e, _ := element.Value.(*entry[V])
-	return e
 }

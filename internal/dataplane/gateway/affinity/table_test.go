@@ -24,8 +24,8 @@ func TestTable_AFloodOfOnePrincipalDisplacesOnlyItsOwnEntries(t *testing.T) {
 		}
 	}
 
-	if len(all.entries) > 100 {
-		t.Errorf("the table has %d entries", len(all.entries))
+	if all.entries.Size() > 100 {
+		t.Errorf("the table has %d entries", all.entries.Size())
 	}
 }
 
