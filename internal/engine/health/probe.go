@@ -197,7 +197,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 	if failed != nil {
 		r = Result{
 			Reason:        failed.reason,
-			Message:       failed.message,
+			Message:       failed.text(),
 			TargetRefused: failed.targetRefused,
 			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
 			AtVia:         failed.atVia,
@@ -211,9 +211,10 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 		}
 		if t.Listed {
 			r.Message = withoutObjectAdvice.Replace(r.Message)
+			failed.loginAdvice = withoutObjectAdvice.Replace(failed.loginAdvice)
 		}
 		if failed.words != "" {
-			r.quoted = clean(addWords(r.Message, failed.words))
+			r.quoted = clean(failed.addWords(r.Message))
 		}
 	}
 

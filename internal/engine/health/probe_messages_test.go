@@ -156,15 +156,15 @@ func stringsOf(t *testing.T, path string) (all []string) {
 func TestEachFailureHasAListedMessageUnderItsReason(t *testing.T) {
 	all := failures(t)
 	for _, f := range all {
-		if !knownMessage(f.reason, f.message) {
-			t.Errorf("%q is not listed under %s", f.message, f.reason)
+		if !knownMessage(f.reason, f.text()) {
+			t.Errorf("%q is not listed under %s", f.text(), f.reason)
 		}
 	}
 
 	for reason, patterns := range messages {
 		for _, pattern := range patterns {
 			if !slices.ContainsFunc(all, func(f failure) bool {
-				return f.reason == reason && matches(pattern, f.message)
+				return f.reason == reason && matches(pattern, f.text())
 			}) {
 				t.Errorf("no failure with the reason %s says %q", reason, pattern)
 			}

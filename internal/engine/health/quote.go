@@ -33,11 +33,11 @@ func possibleTokens(target string) []string {
 	return slices.DeleteFunc(append(parts, query), func(part string) bool { return len(part) < shortestToken })
 }
 
-// addWords combines the message of a failure with the words of the proxy.
-func addWords(message, words string) string {
+// addWords combines message, which describes f, with the words of the proxy.
+func (f *failure) addWords(message string) string {
 	// Vendors also send 407 for an account without traffic, or with too many connections.
-	if advice, blamesLogin := strings.CutPrefix(message, credentialsRejected); blamesLogin {
-		return "the proxy responded with 407 and says " + words + "; if that is about the credentials, " + advice
+	if f.loginGot407 {
+		return "the proxy responded with 407 and says " + f.words + "; if that is about the credentials, " + f.loginAdvice
 	}
-	return message + "; the response says " + words
+	return message + "; the response says " + f.words
 }

@@ -26,9 +26,6 @@ import (
 // MaxMessageBytes bounds the message of a Result.
 const MaxMessageBytes = 512
 
-// credentialsRejected begins the message for a 407 to a login. The advice follows it.
-const credentialsRejected = "the proxy rejected the credentials (407); "
-
 // failure is why a probe failed. Its message uses only fixed texts and values from the spec. It never
 // quotes an error or a proxy's response, because their socket addresses, times and request IDs change
 // with each probe. The exception is a vendor's own error, whose text says what the user must change.
@@ -38,6 +35,11 @@ type failure struct {
 	targetRefused bool
 	atProxy       bool
 	inconclusive  bool
+	// loginAdvice follows message, and says how to correct the credentials. It is set only if reason
+	// is ProxyAuthFailed.
+	loginAdvice string
+	// loginGot407 says that the proxy has responded with 407 although it was sent credentials.
+	loginGot407 bool
 	// words quotes the proxy's error response. It is empty unless ProberOptions.QuotesRefusals is set.
 	words string
 	// atVia says that ProberOptions.Via, the proxy through which all other proxies are reached, has
@@ -53,6 +55,17 @@ type failure struct {
 	dialErr error
 	// unexpectedStatus is the status of the response, if that is the failure.
 	unexpectedStatus int
+}
+
+// text returns the message with its advice.
+func (f *failure) text() string { return joinClauses(f.message, f.loginAdvice) }
+
+// joinClauses puts a semicolon between a and b, unless one of them is empty.
+func joinClauses(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + "; " + b
 }
 
 // stage is the step of a probe that failed. It determines the reason in the Healthy condition,
@@ -243,8 +256,9 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 		return vendorFailure(explained)
 	case errors.Is(err, upstream.ErrEmptyPassword):
 		return &failure{
-			reason:  v1alpha1.ReasonProxyAuthFailed,
-			message: "the SOCKS5 proxy rejected a login with an empty password; check its entry in the list, or the spec.auth Secret",
+			reason:      v1alpha1.ReasonProxyAuthFailed,
+			message:     "the SOCKS5 proxy rejected a login with an empty password",
+			loginAdvice: adviceCheckLogin,
 		}
 	case errors.Is(err, upstream.ErrAuth):
 		return proxyAuthFailure(via)
@@ -279,17 +293,24 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 	}
 }
 
+// The advice for credentials that are missing, and for credentials that were rejected.
+const (
+	adviceAddLogin   = "add them to its entry in the list, or set spec.auth"
+	adviceCheckLogin = "check its entry in the list, or the spec.auth Secret"
+)
+
 func proxyAuthFailure(via *proxyspec.Proxy) *failure {
 	f := &failure{reason: v1alpha1.ReasonProxyAuthFailed}
 	switch socks := via.Scheme == proxyspec.SOCKS5; {
 	case socks && via.Username == "":
-		f.message = "the SOCKS5 proxy requires credentials; add them to its entry in the list, or set spec.auth"
+		f.message, f.loginAdvice = "the SOCKS5 proxy requires credentials", adviceAddLogin
 	case socks:
-		f.message = "the SOCKS5 proxy rejected the credentials; check its entry in the list, or the spec.auth Secret"
+		f.message, f.loginAdvice = "the SOCKS5 proxy rejected the credentials", adviceCheckLogin
 	case via.Username == "":
-		f.message = "the proxy requires credentials (407); add them to its entry in the list, or set spec.auth"
+		f.message, f.loginAdvice = "the proxy requires credentials (407)", adviceAddLogin
 	default:
-		f.message = credentialsRejected + "check its entry in the list, or the spec.auth Secret"
+		f.message, f.loginAdvice = "the proxy rejected the credentials (407)", adviceCheckLogin
+		f.loginGot407 = true
 	}
 	return f
 }

@@ -43,7 +43,7 @@ func (p *TunnelProber) tryExits(
 
 	hasTemplates := t.Rotating.Username != "{username}" || t.Rotating.Password != "{password}"
 	if failed != nil && failed.reason == v1alpha1.ReasonProxyAuthFailed && t.Credentials != nil && hasTemplates {
-		failed.message += "; also check the templates in spec.rotating"
+		failed.loginAdvice = joinClauses(failed.loginAdvice, "also check the templates in spec.rotating")
 	}
 	return got, began, failed
 }
@@ -65,8 +65,8 @@ func vendorFailure(e *proxyspec.VendorError) *failure {
 			"); add traffic or credit to it, and the proxy returns by itself"
 	case proxyspec.LoginRejected:
 		f.reason = v1alpha1.ReasonProxyAuthFailed
-		f.message = "the vendor rejected the credentials (" + e.Reason +
-			"); check its entry in the list, or the spec.auth Secret"
+		f.message = "the vendor rejected the credentials (" + e.Reason + ")"
+		f.loginAdvice = adviceCheckLogin
 	case proxyspec.NoExit:
 		f.message = "the vendor has no exit available (" + e.Reason + ")"
 	case proxyspec.AccountLimited, proxyspec.SiteLimited:
