@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/valkey"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 )
 
 const memoryStore = "memory"
@@ -81,7 +82,7 @@ func (o *leaseStoreOptions) readPassword() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("--lease-store-password-file: %w", err)
 	}
-	return strings.TrimRight(strings.TrimPrefix(string(data), "\uFEFF"), "\r\n"), nil
+	return strings.TrimRight(string(textfile.Decode(data)), "\r\n"), nil
 }
 
 func (o *leaseStoreOptions) roots(useTLS bool) (*x509.CertPool, error) {

@@ -34,7 +34,10 @@ func TestLeaseStore_BadSettingsNameTheFlagAndNoPassword(t *testing.T) {
 func TestLeaseStore_ThePasswordFileIsReadAsEditorsSaveIt(t *testing.T) {
 	t.Parallel()
 	o := leaseStoreOptions{passwordFile: filepath.Join(t.TempDir(), "password")}
-	for _, content := range []string{"pass word", "pass word\n", "\uFEFFpass word\r\n"} {
+	for _, content := range []string{
+		"pass word", "pass word\n", "\uFEFFpass word\r\n",
+		"\xff\xfep\x00a\x00s\x00s\x00 \x00w\x00o\x00r\x00d\x00\r\x00\n\x00", // PowerShell 5 writes UTF-16.
+	} {
 		if err := os.WriteFile(o.passwordFile, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 )
 
 // flagsVersion is that of the format of the saved flags.
@@ -34,7 +36,8 @@ func (d Dir) SavedFlags() (Flags, error) {
 
 	var saved savedFlags
 	var syntax *json.SyntaxError
-	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\ufeff"))))
+	data = textfile.Decode(data)
+	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 
 	switch err := decoder.Decode(&saved); { // The parser's message could quote a secret.

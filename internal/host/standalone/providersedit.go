@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 )
 
 // maxProvidersBytes is the largest providers file that the operator reads.
@@ -143,8 +144,7 @@ func (d Dir) RemoveUnusedCredentials(path string) {
 		return
 	}
 
-	// Without its zero bytes, ASCII in UTF-16 reads like UTF-8.
-	if !bytes.Contains(bytes.ReplaceAll(data, []byte{0}, nil), []byte(filepath.Base(path))) {
+	if !bytes.Contains(textfile.Decode(data), []byte(filepath.Base(path))) {
 		_ = os.Remove(path) // A file that stays does no harm.
 	}
 }

@@ -7,8 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"time"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 )
 
 // lastListVersion is that of the format of storedList.
@@ -112,7 +116,7 @@ func (o *options) readLastList() (c content, downloaded time.Time, err error) {
 
 	parser := proxylist.NewParser(o.list)
 	for _, page := range stored.Pages {
-		if _, err := parser.Page(page); err != nil {
+		if _, err := parser.Page(asUnicode(page)); err != nil {
 			return c, downloaded, err
 		}
 	}
@@ -120,4 +124,13 @@ func (o *options) readLastList() (c content, downloaded time.Time, err error) {
 	c.entries, err = parser.Entries()
 	c.skipped = parser.Skipped()
 	return c, stored.Downloaded.Local(), err
+}
+
+// asUnicode converts a stored page that is not Unicode. Releases up to 0.10.0 accepted and saved
+// such pages, which they read as Windows-1252.
+func asUnicode(page []byte) []byte {
+	if page = textfile.Decode(page); !utf8.Valid(page) {
+		page, _ = charmap.Windows1252.NewDecoder().Bytes(page) // It accepts every byte.
+	}
+	return page
 }

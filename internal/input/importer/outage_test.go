@@ -1,11 +1,13 @@
 package importer
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -137,6 +139,28 @@ func TestOpen_FallsBackOnlyToTheSameListAndUnlessAccessIsDenied(t *testing.T) {
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "zzz") {
 			t.Errorf("%s: got %v, want %s", data, err, want)
 		}
+	}
+}
+
+func TestOpen_ReadsALastGoodListThatWasSavedInWindows1252(t *testing.T) {
+	const page = "host;port;city\na.test;1;K\xf6ln\n"
+	serveVendor(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, page) })
+	origin := (&options{url: "https://vendor.test/"}).origin()
+	data, err := json.Marshal(storedList{Version: 1, Origin: origin, Pages: [][]byte{[]byte(page)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	l, err := openURL(t, &listInMemory{data}, "/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cities []string
+	for _, p := range l.destination.(*memory).proxies {
+		cities = append(cities, string(p.Spec.Attributes["city"]))
+	}
+	if !slices.Equal(cities, []string{"koln"}) {
+		t.Errorf("the cities are %q, want koln", cities)
 	}
 }
 

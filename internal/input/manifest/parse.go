@@ -15,8 +15,6 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
@@ -24,6 +22,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/admission"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 )
 
 // MaxBytes bounds the size of a file.
@@ -86,10 +85,7 @@ var yamlLine = regexp.MustCompile(`line (\d+)`)
 // Parse returns the objects of all documents, Lists and arrays. Its errors quote no value, because
 // the file may hold Secrets.
 func Parse(data []byte) (objects []Object, err error) {
-	if data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data); err != nil {
-		return nil, errors.New("the file is not UTF-8 or UTF-16")
-	}
-
+	data = textfile.Decode(data)
 	data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 	documents := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(data)))
 	for n, offset := 1, 0; ; n++ {

@@ -11,9 +11,9 @@ const MaxLoginBytes = 16 << 10
 // ParseLogin reads one line of the form user:pass for a proxy of that scheme. Its errors quote
 // nothing of data.
 func ParseLogin(data []byte, scheme string) (username, password string, err error) {
-	text, legacy, err := decode(data)
-	if err != nil || legacy {
-		return "", "", errors.New("it must be text in UTF-8 or UTF-16")
+	text, err := decode(data)
+	if err != nil {
+		return "", "", errors.New("it must be text in UTF-8 or UTF-16 with a byte order mark")
 	}
 
 	text = strings.TrimSpace(text)

@@ -84,8 +84,6 @@ type Parser struct {
 	problems Problems
 	// announced is the number of entries that the list says it has.
 	announced int
-	// legacy says that the current page was in an unknown 8-bit encoding.
-	legacy bool
 	// hasLinks says that the list has change-IP links.
 	hasLinks bool
 }
@@ -141,8 +139,8 @@ func (p *Parser) readPage(data []byte) (next string, err error) {
 		return "", ErrTooLarge
 	}
 
-	var text string
-	if text, p.legacy, err = decode(data); err != nil {
+	text, err := decode(data)
+	if err != nil {
 		return "", err
 	}
 	if p.entries == nil {
@@ -223,9 +221,6 @@ func (p *Parser) take(at Position, text string, e Entry, cause error) error {
 
 // add completes, checks and keeps e.
 func (p *Parser) add(e Entry) error {
-	if p.legacy && !isASCII(e.Username+e.Password) {
-		return errors.New("the credentials are not ASCII and the file's encoding is unknown; save it as UTF-8")
-	}
 	if e.Scheme == "" {
 		e.Scheme = p.options.Scheme
 	}

@@ -101,7 +101,6 @@ func TestParse_AcceptsWhatPeopleSave(t *testing.T) {
 		"empty credentials":       {"192.0.2.1:8080::", bare},
 		"stray percent":           {"http://u:50%off@192.0.2.1:8080", "http 192.0.2.1 8080 u|50%off"},
 		"invisible padding":       {"\u00a0\u200b192.0.2.1:8080:u:p\u00a0\n\ufeff192.0.2.1:8080:u:p\x1a", one},
-		"Windows-1252 padding":    {"192.0.2.1:8080:u:p\xa0", one},
 		"Unicode line ends":       {"192.0.2.1:8080:u:p\u2028192.0.2.1:8080\u0085", one + "\n" + bare},
 		"quoted lines":            {"Proxy\n\"192.0.2.1:8080:u:p\",\n'192.0.2.1:8080'", one + "\n" + bare},
 		"heading gives the shape": {"Login:Password:IP:Port\na.example:1:b.example:2", "http b.example 2 a.example|1"},
@@ -172,7 +171,7 @@ func TestParse_AcceptsWhatPeopleSave(t *testing.T) {
 		},
 		"several protocols": {"host,port,protocol\n192.0.2.1,8080,\"SOCKS5, HTTP(S)\"", bare},
 		"type is a product": {"host,port,type\n192.0.2.1,8080,datacenter", bare},
-		"Windows-1252 city": {"host;port;Stadt\n192.0.2.1;8080;K\xf6ln", bare + " city=koln"},
+		"UTF-8 city":        {"host;port;Stadt\n192.0.2.1;8080;Köln", bare + " city=koln"},
 
 		"array of lines": {`["192.0.2.1:8080:u:p", "", null]`, one},
 		"JSON Lines": {
@@ -250,6 +249,12 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 		{"PK\x03\x04zzz", "save the list as CSV"},
 		{"zzz zzz\x00 zzz zzz zzz", "not a text file"},
 		{"\xff\xfez\x00z", "incomplete"},
+		{"z\x00z\x00z\x00", "UTF-16 without a byte order mark"},
+		{"\xff\xfe\x00\x00z\x00\x00\x00", "UTF-32"},
+		{good + "192.0.2.1:8080:u:zzz\xa0", "line 2: the text is not UTF-8"},
+		// This is Łódź in Windows-1250, which Windows-1252 would read as £ódŸ.
+		{"host;port;city\r\n192.0.2.1;8080;\xa3\xf3d\x9f\r\n", "line 2: the text is not UTF-8"},
+		{"<p>zzz\xfc", "HTML"},
 		{"SOCKS5 proxies\n" + good, "line 1: not a proxy"},
 		{"Invalid token zzz", "line 1: not a proxy"},
 		{
@@ -282,7 +287,7 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 		{"192.0.2.1:1::zzz", "no user name"},
 		{"http://zzz%3A:p@192.0.2.1:1", "colon"},
 		{"http://u:zzz%0A@192.0.2.1:1", "control character"},
-		{"192.0.2.1:1:u:zzz\xe4", "save it as UTF-8"},
+		{"192.0.2.1:1:u:zzz\xe4", "save the list as UTF-8"},
 		{"192.0.2.1:1:zzz:********", "masked"},
 		{"socks5://192.0.2.1:1:u:" + strings.Repeat("z", 256), "longer than 255"},
 		{strings.Repeat("z", 9000), "line 1: longer"},

@@ -69,15 +69,14 @@ func write(t *rapid.T, list []proxylist.Entry, format proxylist.Format) string {
 
 // save applies an editor's choice of line ends and encoding.
 func save(t *rapid.T, text string) []byte {
-	text = rapid.SampledFrom([]string{"", "\ufeff"}).Draw(t, "mark") +
-		strings.ReplaceAll(text, "\n", rapid.SampledFrom([]string{"\n", "\r\n", "\r", "\n\n"}).Draw(t, "line end"))
+	text = strings.ReplaceAll(text, "\n", rapid.SampledFrom([]string{"\n", "\r\n", "\r", "\n\n"}).Draw(t, "line end"))
 	order := rapid.SampledFrom([]binary.AppendByteOrder{nil, binary.LittleEndian, binary.BigEndian}).Draw(t, "UTF-16")
 	if order == nil {
-		return []byte(text)
+		return []byte(rapid.SampledFrom([]string{"", "\ufeff"}).Draw(t, "mark") + text)
 	}
 
 	var data []byte
-	for _, unit := range utf16.Encode([]rune(text)) {
+	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
 		data = order.AppendUint16(data, unit)
 	}
 	return data

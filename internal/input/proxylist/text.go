@@ -3,14 +3,12 @@ package proxylist
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
-	utf16 "golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 )
 
 // replaceUnicodeLineEnds does not apply to JSON, whose strings may contain these characters. Unlike
@@ -31,64 +29,41 @@ var otherFiles = []struct{ magic, message string }{
 	{`{\rtf`, "this is a rich text file; save the list as plain text"},
 }
 
-// decode returns data as UTF-8 with LF line ends. legacy says that it was not Unicode and has been read
-// as Windows-1252, which is a guess: good enough for padding and place names, but not for a password.
-func decode(data []byte) (text string, legacy bool, err error) {
+// decode returns data as UTF-8 with LF line ends. It rejects the 8-bit encodings of Windows, because
+// nothing in a file says which of them it has, and a wrong guess would change passwords and cities.
+func decode(data []byte) (string, error) {
 	for _, f := range otherFiles {
 		if bytes.HasPrefix(data, []byte(f.magic)) {
-			return "", false, errors.New(f.message)
+			return "", errors.New(f.message)
 		}
 	}
 
-	from, unit := wideEncoding(data)
-	if len(data)%unit != 0 {
-		return "", false, errors.New("the text ends in the middle of a character, so the list is incomplete")
+	// Some tools add a second byte order mark, and DOS tools end a file with Ctrl-Z.
+	text := strings.TrimSuffix(strings.TrimLeft(string(textfile.Decode(data)), "\ufeff"), "\x1a")
+	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+	switch {
+	case strings.Contains(text, "\x00"):
+		return "", errors.New("this is not a text file, or it is UTF-32 or UTF-16 without a byte order mark; " +
+			"save the list as plain text, CSV or JSON in UTF-8")
+	case strings.HasPrefix(trim(text), "<"):
+		return "", errors.New("no proxies found: this is an HTML or XML page, such as a login or error page")
+	case strings.HasSuffix(text, "\ufffd"):
+		return "", errors.New("the text ends in the middle of a character, so the list is incomplete")
+	case !utf8.ValidString(text):
+		return "", fmt.Errorf(`line %d: the text is not UTF-8; save the list as UTF-8, which Excel calls "CSV UTF-8"`,
+			firstInvalidLine(text))
 	}
-	if from == nil && !utf8.Valid(data) {
-		from, legacy, data = charmap.Windows1252, true, bytes.TrimPrefix(data, []byte("\ufeff"))
-	}
-
-	if from != nil {
-		if data, err = from.NewDecoder().Bytes(data); err != nil {
-			return "", false, errors.New("the text cannot be decoded; save it as UTF-8")
-		}
-	}
-
-	// DOS tools end a file with Ctrl-Z.
-	text = strings.TrimSuffix(strings.TrimLeft(string(data), "\ufeff"), "\x1a")
-	if strings.Contains(text, "\x00") {
-		return "", false, errors.New("this is not a text file; save the list as plain text, CSV or JSON")
-	}
-	if strings.HasPrefix(trim(text), "<") {
-		return "", false, errors.New("no proxies found: this is an HTML or XML page, such as a login or error page")
-	}
-	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), legacy, nil
+	return text, nil
 }
 
-// wideEncoding recognizes UTF-16 and UTF-32, and returns the size of a code unit. It returns nil
-// and 1 for other text.
-func wideEncoding(data []byte) (encoding.Encoding, int) {
-	// Without a byte order mark, the zero halves of ASCII characters show the order.
-	var zeros [2]int
-	head := data[:min(len(data), 512)]
-	for i, b := range head {
-		if b == 0 {
-			zeros[i%2]++
+// firstInvalidLine returns the number of the first line that is not valid UTF-8. text must have one.
+func firstInvalidLine(text string) (number int) {
+	for line := range strings.Lines(text) {
+		if number++; !utf8.ValidString(line) {
+			break
 		}
 	}
-
-	marked := func(bom string) bool { return bytes.HasPrefix(data, []byte(bom)) }
-	switch {
-	case marked("\xff\xfe\x00\x00"):
-		return utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM), 4
-	case marked("\x00\x00\xfe\xff"):
-		return utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM), 4
-	case marked("\xff\xfe"), !marked("\xfe\xff") && zeros[1] > max(zeros[0], len(head)/8):
-		return utf16.UTF16(utf16.LittleEndian, utf16.IgnoreBOM), 2
-	case marked("\xfe\xff"), zeros[0] > max(zeros[1], len(head)/8):
-		return utf16.UTF16(utf16.BigEndian, utf16.IgnoreBOM), 2
-	}
-	return nil, 1
+	return number
 }
 
 // isPadding includes non-breaking spaces, and the invisible characters that come with text from a

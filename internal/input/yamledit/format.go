@@ -3,14 +3,14 @@ package yamledit
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf16"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 )
 
 // Format returns a value of the types that Decode returns as a block, with lists of scalars on one line.
@@ -90,32 +90,16 @@ func sortedKeys(m map[string]any) []string {
 	})
 }
 
-const byteOrderMark = "\uFEFF"
-
-// unwrap returns data as UTF-8 without a byte order mark, and the function that restores its encoding.
-func unwrap(data []byte) (text string, encode func(string) []byte) {
-	var order binary.ByteOrder
+// encodingOf returns the encoding that the byte order mark of data names. Its encoder writes that
+// mark again.
+func encodingOf(data []byte) encoding.Encoding {
 	switch {
-	case bytes.HasPrefix(data, []byte{0xFF, 0xFE}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xFE, 0xFF}):
-		order = binary.BigEndian
-	default:
-		text = strings.TrimPrefix(string(data), byteOrderMark)
-		mark := string(data[:len(data)-len(text)])
-		return text, func(text string) []byte { return []byte(mark + text) }
+	case bytes.HasPrefix(data, []byte("\xff\xfe")):
+		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
+	case bytes.HasPrefix(data, []byte("\xfe\xff")):
+		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
+	case bytes.HasPrefix(data, []byte("\ufeff")):
+		return unicode.UTF8BOM
 	}
-
-	units := make([]uint16, len(data)/2)
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
-	}
-	return string(utf16.Decode(units[1:])), func(text string) []byte {
-		units := utf16.Encode([]rune(byteOrderMark + text))
-		encoded := make([]byte, 2*len(units))
-		for i, unit := range units {
-			order.PutUint16(encoded[2*i:], unit)
-		}
-		return encoded
-	}
+	return encoding.Nop
 }

@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/yamldoc"
 )
 
@@ -67,14 +68,14 @@ func Rewrite(data []byte, want map[string]any) ([]byte, error) {
 		return nil, err
 	}
 
-	text, encode := unwrap(data)
+	text := string(textfile.Decode(data))
 	for range maxSteps {
 		root, have, err := parse([]byte(text))
 		if err != nil {
 			return nil, ErrLayout
 		}
 		if same(have, want) {
-			return encode(text), nil
+			return encodingOf(data).NewEncoder().Bytes([]byte(text))
 		}
 
 		s := newSource(text, root)

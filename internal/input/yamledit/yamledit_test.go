@@ -1,6 +1,7 @@
 package yamledit
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf16"
 )
 
 func decode(t *testing.T, text string) map[string]any {
@@ -46,20 +48,22 @@ var changes = map[string]string{
 
 var marked = regexp.MustCompile(`«([^|]*)\|([^»]*)»`)
 
-func TestRewrite_ChangesOnlyTheBytesOfTheValue(t *testing.T) {
-	_, utf16LE := unwrap([]byte{0xFF, 0xFE})
-	_, utf16BE := unwrap([]byte{0xFE, 0xFF})
-	if got := string(utf16LE("é")) + string(utf16BE("é")); got != "\xFF\xFE\xE9\x00\xFE\xFF\x00\xE9" {
-		t.Fatalf("UTF-16 is encoded as %q", got)
+func inUTF16(order binary.AppendByteOrder, text string) string {
+	var data []byte
+	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
+		data = order.AppendUint16(data, unit)
 	}
+	return string(data)
+}
 
+func TestRewrite_ChangesOnlyTheBytesOfTheValue(t *testing.T) {
 	for form, save := range map[string]func(string) string{
 		"LF":       func(s string) string { return s },
 		"CRLF":     func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
 		"CR":       func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
-		"BOM":      func(s string) string { return byteOrderMark + s },
-		"UTF-16LE": func(s string) string { return string(utf16LE(s)) },
-		"UTF-16BE": func(s string) string { return string(utf16BE(s)) },
+		"BOM":      func(s string) string { return "\ufeff" + s },
+		"UTF-16LE": func(s string) string { return inUTF16(binary.LittleEndian, s) },
+		"UTF-16BE": func(s string) string { return inUTF16(binary.BigEndian, s) },
 	} {
 		for name, c := range changes {
 			before, after := save(marked.ReplaceAllString(c, "$1")), save(marked.ReplaceAllString(c, "$2"))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -36,14 +37,14 @@ func WrongAccount(format string, args ...any) error {
 
 var tokenForm = regexp.MustCompile(`^[!-~]+$`)
 
-// ReadToken reads a bearer token from a file. It ignores surrounding white space and a byte order mark.
+// ReadToken reads a bearer token from a file. It ignores surrounding white space.
 func ReadToken(path string) (Credentials, error) {
 	data, err := filewatch.Read(path, 4<<10)
 	if err != nil {
 		return Credentials{}, err
 	}
 
-	token := strings.TrimSpace(strings.TrimPrefix(string(data), "\uFEFF"))
+	token := strings.TrimSpace(string(textfile.Decode(data)))
 	if !tokenForm.MatchString(token) {
 		return Credentials{}, fmt.Errorf("%s must contain the API token and nothing else", path)
 	}
