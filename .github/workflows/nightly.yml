@@ -11,6 +11,16 @@ jobs:
   full:
     name: ${{ matrix.targets }}
     runs-on: ubuntu-24.04
+    # hack/install needs Debian's packages, because Ubuntu ships Firefox and Chromium only as snaps.
+    container:
+      # This is Debian 12 with git, make and a C compiler. Without git, the checkout has no history.
+      image: buildpack-deps:bookworm
+      # The end-to-end tests create namespaces and cgroups, and use /dev/kvm. Other tests wait for
+      # orphaned processes to end, which needs an init process. Browsers need the shared memory.
+      options: --privileged --cgroupns=host --init --shm-size=2g
+      volumes:
+      - /usr/share/miniconda:/usr/share/miniconda # hack/python-env needs conda, which Debian lacks
+      - /usr/local/lib/android:/unused/android
     timeout-minutes: 90
     strategy:
       fail-fast: false
@@ -29,14 +39,18 @@ jobs:
         - bench-crawl bench-pace soak
         - bench-real bench-worlds
     steps:
+    # GitHub guarantees only 14 GB of free disk space, which the build caches can exceed.
+    - run: find /unused/android -mindepth 1 -delete
+    - run: echo /usr/share/miniconda/condabin >>"$GITHUB_PATH"
     - uses: actions/checkout@v5
       with:
         fetch-depth: 0
         persist-credentials: false
+    # The steps run as root. Git rejects another user's repository, and Firefox another user's home.
+    - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
     - uses: actions/setup-go@v6
       with:
         go-version: 1.26.x
         check-latest: true
         cache-dependency-path: '**/go.sum'
-    # The end-to-end tests create a cluster and a hypervisor, which needs root.
-    - run: sudo --preserve-env=PATH,HOME env "PATH=$PATH" CI_FULL=1 .ci/run ${{ matrix.targets }}
+    - run: CI_FULL=1 .ci/run ${{ matrix.targets }}

@@ -32,7 +32,7 @@ jobs:
     - run: make sbom VERSION="$VERSION"
     # This compares two builds, of which the second starts with an empty build cache.
     - run: make reproducible VERSION="$VERSION" COLD=1
-    - uses: actions/upload-artifact@v4
+    - uses: actions/upload-artifact@v7
       with:
         name: release
         path: dist/release/
@@ -60,7 +60,7 @@ jobs:
         go-version: 1.26.x
         check-latest: true
         cache: false
-    - uses: actions/download-artifact@v4
+    - uses: actions/download-artifact@v8
       with:
         name: release
         path: dist/release

@@ -36,6 +36,7 @@ type step struct {
 type job struct {
 	Permissions    map[string]string
 	TimeoutMinutes int `json:"timeout-minutes"`
+	Container      struct{ Image string }
 	Strategy       struct{ Matrix struct{ Targets []string } }
 	Steps          []step
 }
@@ -134,7 +135,7 @@ func TestWorkflowsRunWhatCIRuns(t *testing.T) {
 		}
 	}
 
-	for file, want := range map[string]string{"ci.yml": "\n.ci/run\n", "nightly.yml": " CI_FULL=1 .ci/run ${{ matrix.targets }}\n"} {
+	for file, want := range map[string]string{"ci.yml": "\n.ci/run\n", "nightly.yml": "\nCI_FULL=1 .ci/run ${{ matrix.targets }}\n"} {
 		if !strings.Contains(scripts[file], want) {
 			t.Errorf("%s does not run %q", file, strings.TrimSpace(want))
 		}
@@ -158,6 +159,18 @@ func TestNightly_RunsEachSlowTargetInOneJob(t *testing.T) {
 	for _, name := range slow {
 		if jobs[name] != 1 {
 			t.Errorf("%d nightly jobs run make %s, want 1", jobs[name], name)
+		}
+	}
+}
+
+// Without arguments, hack/install asks for packages that Ubuntu, the system of the runners, lacks.
+func TestWorkflows_InstallAllPackagesOnlyInDebian12(t *testing.T) {
+	for file, w := range workflows(t) {
+		for name, j := range w.Jobs {
+			installsAll := slices.ContainsFunc(j.Steps, func(s step) bool { return strings.Contains(s.Run, "CI_FULL=1") })
+			if installsAll && !strings.HasSuffix(j.Container.Image, ":bookworm") {
+				t.Errorf("%s, job %s: the container's image is %q, want one of Debian 12 (bookworm)", file, name, j.Container.Image)
+			}
 		}
 	}
 }
