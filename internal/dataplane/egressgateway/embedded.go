@@ -14,7 +14,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 )
 
 // Embedded is a gateway inside another program.
@@ -59,7 +58,7 @@ func (e Embedded) Run(ctx context.Context) error {
 		return err
 	}
 
-	o.gateway.Memory = memory.LimitsOf(memorylimit.Read())
+	o.gateway.Memory = memory.LimitsOf(memory.ReadProcess())
 	o.gateway.SiteRoots = e.SiteRoots
 	o.gateway.Via = e.Via
 	o.gateway.ClientStopping = e.Hooks.ClientStopping

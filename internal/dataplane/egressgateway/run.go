@@ -27,7 +27,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
@@ -50,7 +49,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 
-	limits := memorylimit.Read()
+	limits := memory.ReadProcess()
 	o.gateway.Memory = memory.LimitsOf(limits)
 	tuneRuntime()
 	limitGarbage(limits.Lowest())

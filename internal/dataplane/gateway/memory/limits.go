@@ -2,8 +2,6 @@ package memory
 
 import (
 	"cmp"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 )
 
 // defaultOptional is the number of bytes for optional data in a process without a memory limit.
@@ -21,7 +19,7 @@ type Limits struct {
 // of the fleet, and for connections that are not inspected or that wait for reuse. Only GOMEMLIMIT
 // raises the room for optional data above its default, because the process may share a large cgroup
 // with its crawler.
-func LimitsOf(process memorylimit.Limits) Limits {
+func LimitsOf(process Process) Limits {
 	limit := process.Lowest()
 	if process.Go == 0 {
 		return Limits{Total: limit / 2, Optional: min(cmp.Or(limit/8, defaultOptional), defaultOptional)}

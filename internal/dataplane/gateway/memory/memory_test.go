@@ -2,6 +2,8 @@ package memory
 
 import (
 	"context"
+	"math"
+	"runtime/debug"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,7 +11,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 )
 
 const mib = 1 << 20
@@ -166,7 +167,7 @@ func TestCache_GetsAQuarterOfTheOptionalRoomAndCanAlwaysShrink(t *testing.T) {
 }
 
 func TestLimitsOf_FollowsTheLimitsOfTheProcess(t *testing.T) {
-	for process, want := range map[memorylimit.Limits]Limits{
+	for process, want := range map[Process]Limits{
 		{}:                                  {Optional: 64 * mib},
 		{Go: 512 * mib}:                     {Total: 256 * mib, Optional: 64 * mib},
 		{Go: 1024 * mib}:                    {Total: 512 * mib, Optional: 128 * mib},
@@ -176,6 +177,16 @@ func TestLimitsOf_FollowsTheLimitsOfTheProcess(t *testing.T) {
 	} {
 		if got := LimitsOf(process); got != want {
 			t.Errorf("%+v gives %+v, want %+v", process, got, want)
+		}
+	}
+}
+
+func TestReadProcess_HasTheLimitOfGo(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for limit, want := range map[int64]int{512 * mib: 512 * mib, math.MaxInt64: 0} {
+		debug.SetMemoryLimit(limit)
+		if got := ReadProcess().Go; got != want {
+			t.Errorf("got %d, want %d", got, want)
 		}
 	}
 }
