@@ -1,25 +1,23 @@
-// Package compat tests that released names and stored data keep working, as
-// docs/development/releases.md promises. It uses the names and samples that each release recorded
-// in testdata.
+// Package compat tests the two promises of docs/development/releases.md without building a released
+// program. It uses the names and samples in testdata.
 //
-// testdata/names lists every name that a program may depend on, one per line. Each line must still be
-// found in the repository. testdata/stored has one directory per release, with what that release wrote:
-// the objects and files of local and gcp proxies, pools, Sites and Budgets, lease and usage stores,
-// imported objects, and the tokens, saved flags, saved imports, last good list, state of notifications,
-// log of events, stored and loaded objects and summary file of epx. It also has the data directories of
-// epx up and epx serve, which test/upgrade opens. A release has samples of the formats that it added or
-// extended. The kubernetes and kvm providers keep theirs in their own testdata.
-//
-// Never edit or remove a recorded line or sample to make a test pass. At a release, add the new
-// names with
+// testdata/names lists the names that the user docs of the previous release show, with one fact on
+// each line. Each line must still be true of the repository. Remove a line only along with an upgrade
+// step in the changelog. At a release, replace the lists with
 //
 //	go test ./test/compat -run TestNames -record
 //
-// If a stored format changed in the release, also add samples to a new directory of
-// test/compat/testdata/stored. Run this command as root to write the samples for the lease and
-// usage stores, the objects and epx:
+// testdata/stored has one directory for each commit that has added or extended a stored format, with
+// what that commit wrote: the objects and files of local and gcp proxies, pools, Sites and Budgets,
+// lease and usage stores, imported objects, and the tokens, saved flags, saved imports, last good
+// list, state of notifications, log of events, stored and loaded objects and summary file of epx. It
+// also has whole data directories of epx up and epx serve, which make test-full opens as root. The
+// kubernetes and kvm providers keep their samples in their own testdata.
 //
-//	go test ./test/compat ./test/upgrade -run WriteSample -samples /ABSOLUTE/PATH
+// Never edit or remove a sample, or a line of names/lease-store.txt. After a commit that changes a
+// stored format, run this as root, and keep the files of that format in a new directory:
 //
-// The release's own code must write the names and samples, so do this before any later change.
+//	go test ./test/compat -run WriteSample -samples /ABSOLUTE/PATH
+//
+// A test fails for as long as a field of the lease or usage store has no sample.
 package compat

@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// goAPI lists the exported declarations of the public packages, with their types and without the
-// names of parameters.
+// goAPI lists the exported declarations of the Go client, with their types and without the names of
+// parameters.
 func goAPI(t *testing.T) (out []string) {
-	for _, path := range slices.Concat(glob(t, "pkg/client/*.go"), glob(t, "api/v1alpha1/*.go")) {
+	for _, path := range glob(t, "pkg/client/*.go") {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -23,7 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
-var samples = flag.String("samples", "", "write samples of the lease and usage stores to this directory")
+var samples = flag.String("samples", "", "write samples of the stored formats to this directory")
 
 // storeSample is what the clients of a stored ledger know about it, such as the IDs of their leases.
 type storeSample struct {
@@ -97,9 +96,13 @@ func describeExit(l lease.Lease) string {
 }
 
 func writeSample(t *testing.T, name string, sample any) {
-	text, err := json.MarshalIndent(sample, "", " ")
+	writeJSON(t, filepath.Join(*samples, name), sample)
+}
+
+func writeJSON(t *testing.T, path string, value any) {
+	text, err := json.MarshalIndent(value, "", " ")
 	must(t, err)
-	must(t, os.WriteFile(filepath.Join(*samples, name), append(text, '\n'), 0o644))
+	must(t, os.WriteFile(path, append(text, '\n'), 0o644))
 }
 
 func valkeyStore(server *valkeytest.Server) store.Store {
@@ -117,23 +120,6 @@ func TestLeaseStores_WriteSamples(t *testing.T) {
 	sample := fillStore(t, valkeyStore(server))
 	sample.valkeyDump = dump(t, server)
 	writeSample(t, "leases-valkey.json", sample)
-}
-
-// storedNames lists the kinds of entries that the ledger writes, with their fields.
-func storedNames(t *testing.T) (out []string) {
-	s := file.New(filepath.Join(t.TempDir(), "leases.db"))
-	fillStore(t, s)
-
-	_, err := s.Load(t.Context(), func(entries []store.Entry) {
-		for _, e := range entries {
-			var value any
-			must(t, json.Unmarshal(e.Value, &value))
-			kind, _, _ := strings.Cut(e.Key, ":")
-			out = append(out, fieldsOf(kind+": ", value)...)
-		}
-	})
-	must(t, errors.Join(err, s.Close()))
-	return out
 }
 
 func TestFileStore_OpensWhole(t *testing.T) {

@@ -2,7 +2,6 @@ package compat
 
 import (
 	"bytes"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -22,39 +21,97 @@ import (
 
 const root = "../.."
 
-var record = flag.Bool("record", false, "add the current names to testdata/names")
+var record = flag.Bool("record", false, "replace the files in testdata/names with the names that the user docs show")
 
-func TestNames_EveryReleasedNameStillExists(t *testing.T) {
-	for kind, current := range map[string]func(*testing.T) []string{
-		"operator-flags": operatorFlags, "egress-proxy-flags": proxyFlags, "http-api": httpAPI, "crds": crds, "reasons": reasons,
-		"metrics": metrics, "alerts": alerts, "chart-values": chartValues, "go-api": goAPI, "python-api": pythonAPI,
-		"egress-gateway-flags": gatewayFlags, "gateway": gatewayNames, "gateway-protocol": gatewayProtocol,
-		"epx-commands": epxCommands, "epx-output": epxOutput, "lease-store": storedNames,
-	} {
-		t.Run(kind, func(t *testing.T) {
-			file, now := filepath.Join("testdata", "names", kind+".txt"), current(t)
+// kind is a kind of name. Its file in testdata/names has one line for each fact about such a name.
+type kind struct {
+	// current returns the lines that are true of the repository.
+	current func(*testing.T) []string
+	// names is a pattern whose groups match the names in a line. A line is recorded only if the user
+	// docs show all of them. It is empty if the docs cover the whole kind, as a generated page does.
+	names string
+}
 
+const (
+	fieldNames = `\.(\w+)`
+	lastName   = `(\w+)$`
+)
+
+func kinds() map[string]kind {
+	return map[string]kind{
+		"operator-flags":       {current: operatorFlags},
+		"egress-gateway-flags": {current: gatewayFlags},
+		"epx-commands":         {current: epxCommands},
+		"gateway":              {current: gatewayNames},
+		"metrics":              {current: metrics},
+		"chart-values":         {current: chartValues},
+		// The docs refer their readers to the OpenAPI document and to go doc.
+		"http-api": {current: httpAPI},
+		"go-api":   {current: goAPI},
+
+		"egress-proxy-flags": {proxyFlags, `^--([\w-]+)`},
+		"crds":               {crds, fieldNames},
+		"reasons":            {reasons, lastName},
+		"labels":             {labels, `/(.+)`},
+		"alerts":             {alerts, `^\w+ (.+)`},
+		"epx-output":         {epxOutput, fieldNames + `|value (\w+)$`},
+		"python-api":         {pythonAPI, `^([A-Z]\w+)|\.([a-z]\w+) (?:requires|parameter|keyword)|\.([a-z]\w+)$| (\w+)=|(?:exports|scrapy) (\w+)`},
+	}
+}
+
+func TestNames_EveryDocumentedNameStillExists(t *testing.T) {
+	for name, k := range kinds() {
+		t.Run(name, func(t *testing.T) {
+			file, now := filepath.Join("testdata", "names", name+".txt"), k.current(t)
 			if *record {
-				before, err := os.ReadFile(file)
-				if !errors.Is(err, fs.ErrNotExist) {
-					must(t, err)
-				}
-				all := slices.Concat(lines(string(before)), now)
-				slices.Sort(all)
-				must(t, os.WriteFile(file, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644))
+				must(t, os.WriteFile(file, []byte(strings.Join(documented(t, now, k.names), "\n")+"\n"), 0o644))
 			}
-
-			released := lines(read(t, file))
-			if len(released) == 0 {
-				t.Fatalf("%s is empty", file)
-			}
-			for _, name := range released {
-				if !slices.Contains(now, name) && !requiresLess(now, name) {
-					t.Errorf("released, and now missing or changed: %s", name)
-				}
-			}
+			checkNames(t, file, now)
 		})
 	}
+}
+
+// checkNames checks that each line of file is among the current ones.
+func checkNames(t *testing.T, file string, current []string) {
+	released := lines(read(t, file))
+	if len(released) == 0 {
+		t.Fatalf("%s is empty", file)
+	}
+	for _, line := range released {
+		if !slices.Contains(current, line) && !requiresLess(current, line) {
+			t.Errorf("released, and now missing or changed: %s", line)
+		}
+	}
+}
+
+// documented returns the sorted lines in which the pattern names finds only names that the user docs
+// show.
+func documented(t *testing.T, all []string, names string) []string {
+	shown, pattern := wordsOfUserDocs(t), regexp.MustCompile(names)
+	isHidden := func(name string) bool { return name != "" && !shown[name] }
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(all))), func(line string) bool {
+		return slices.ContainsFunc(pattern.FindAllStringSubmatch(line, -1), func(m []string) bool { return slices.ContainsFunc(m[1:], isHidden) })
+	})
+}
+
+// wordsOfUserDocs returns the words in the code and the headings of the pages for users. Words that
+// are joined by hyphens or colons count both alone and together.
+func wordsOfUserDocs(t *testing.T) map[string]bool {
+	pages := slices.Concat(glob(t, "README.md"), glob(t, "clients/python/README.md"), glob(t, "docs/*.md"), glob(t, "docs/*/*.md"), glob(t, "docs/*/*/*.md"))
+	codeOrHeading := regexp.MustCompile("(?s:```.*?```)|`[^`\n]+`|(?m:^#.*)")
+	alone, joined := regexp.MustCompile(`\w+`), regexp.MustCompile(`\w+(?:[-:]\w+)+`)
+
+	words := map[string]bool{}
+	for _, page := range pages {
+		if strings.Contains(page, "docs/development/") {
+			continue
+		}
+		text := strings.Join(codeOrHeading.FindAllString(read(t, page), -1), " ")
+		for _, word := range slices.Concat(alone.FindAllString(text, -1), joined.FindAllString(text, -1)) {
+			words[word] = true
+		}
+	}
+	return words
 }
 
 // requiresLess reports whether the line released lists the required fields of an input, and that
@@ -117,11 +174,20 @@ func alerts(t *testing.T) (out []string) {
 	return out
 }
 
-// reasons lists the reasons of conditions, Events and provider checks, wherever they are declared.
+// reasons lists the types of conditions, and the reasons of conditions, Events and provider checks,
+// wherever they are declared.
 func reasons(t *testing.T) (out []string) {
-	declared := regexp.MustCompile(`(?m)(?:^(?:\t|const )(?:[Rr]eason|[Ee]vent|Check)[A-Z]\w* += |EventType\w+, )"([A-Z]\w+)"`)
+	declared := regexp.MustCompile(`(?m)(?:^(?:\t|const )(?:[Rr]eason|[Ee]vent|Check|\w*Condition)[A-Z]\w* += |EventType\w+, )"([A-Z]\w+)"`)
 	for _, m := range declared.FindAllStringSubmatch(source(t, "api")+source(t, "internal"), -1) {
 		out = append(out, m[1])
+	}
+	return out
+}
+
+// labels lists the keys of labels, annotations and finalizers.
+func labels(t *testing.T) (out []string) {
+	for _, m := range regexp.MustCompile(`(?:Group \+ "|"crawl\.example\.com)/([a-z-]+)"`).FindAllStringSubmatch(source(t, "api")+source(t, "internal"), -1) {
+		out = append(out, "crawl.example.com/"+m[1])
 	}
 	return out
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
-// The samples come from the data directory that TestServeDirectory_WriteSample of test/upgrade writes.
+// The samples come from the data directory that TestServeDirectory_WriteSample writes.
 
 func TestStoredObjects_AreLoadedAndRewrittenWhole(t *testing.T) {
 	eachRelease(t, "loaded.json", func(t *testing.T, r release) {

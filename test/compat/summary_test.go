@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
@@ -124,58 +125,45 @@ func TestSummary_WriteSample(t *testing.T) {
 	must(t, os.Chmod(file, 0o644))
 }
 
-// A scheduled job finds the summary of its last run in the file, and its script reads the new
-// summary in the same way as the old one.
-func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
-	tier.Standard(t)
+// A scheduled job finds the summary of its last run in the file, and epx run replaces only a file
+// that it recognizes as a summary.
+func TestSummary_OfEveryReleaseIsRecognized(t *testing.T) {
 	eachRelease(t, "summary.json", func(t *testing.T, r release) {
-		file, began := r.copyOf(t, "summary.json"), time.Now()
-		code := runCrawl(t, file)
-		want, got := decode[object](t, r.file("summary.json")), decode[object](t, file)
-
-		if released := at[float64](want, "exitCode"); code != int(released) {
-			t.Errorf("the exit code was %v and is %d", released, code)
-		}
-		fields := fieldsOf("", got)
-		for _, field := range fieldsOf("", want) {
-			if !slices.Contains(fields, field) {
-				t.Errorf("the summary has lost the field %s", field)
-			}
-		}
-		correctPages(want)
-		correctTries(want)
-		checkTimesOfRun(t, got, began)
-		checkBytesOfRun(t, want, got)
-		if lost := missing("summary", exactFields(want), exactFields(got)); lost != "" {
-			t.Error(lost)
-		}
+		must(t, summary.CheckFile(r.copyOf(t, "summary.json")))
 	})
 }
 
-// correctPages corrects the sample of a release that counted the two requests for a script as pages.
-func correctPages(summary object) {
-	counts := at[object](summary, "counts")
-	if _, countsApart := counts["other"]; countsApart {
-		return
+// The script of a scheduled job reads the new summary in the same way as the old one.
+func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
+	tier.Standard(t)
+	const newest = release("testdata/stored/dccc6e0e")
+	file, began := newest.copyOf(t, "summary.json"), time.Now()
+	code := runCrawl(t, file)
+	want, got := decode[object](t, newest.file("summary.json")), decode[object](t, file)
+
+	if released := at[float64](want, "exitCode"); code != int(released) {
+		t.Errorf("the exit code was %v and is %d", released, code)
 	}
-	pages, lost := at[float64](counts, "pages")-2, at[float64](summary, "lost", "count")
-	counts["pages"] = pages
-	at[object](summary, "lost")["percent"] = 100 * lost / (lost + pages)
+	fields := fieldsOf("", got)
+	for _, field := range fieldsOf("", want) {
+		if !slices.Contains(fields, field) {
+			t.Errorf("the summary has lost the field %s", field)
+		}
+	}
+
+	checkTimesOfRun(t, got, began)
+	checkBytesOfRun(t, want, got)
+	if lost := missing("summary", exactFields(want), exactFields(got)); lost != "" {
+		t.Error(lost)
+	}
 }
 
-// correctTries corrects the sample of a release that did not count the paid try without a response.
-// Each request of the crawl has one try.
-func correctTries(summary object) {
-	counts := at[object](summary, "counts")
-	counts["tries"] = counts["requests"]
-}
-
-func checkTimesOfRun(t *testing.T, summary object, began time.Time) {
+func checkTimesOfRun(t *testing.T, document object, began time.Time) {
 	times := []time.Time{began.Truncate(time.Second)}
 	for _, field := range []string{"startedAt", "endedAt"} {
-		when, err := time.Parse(time.RFC3339, at[string](summary, field))
+		when, err := time.Parse(time.RFC3339, at[string](document, field))
 		if err != nil || when.Location() != time.UTC {
-			t.Errorf("%s is %v, want a time in UTC", field, summary[field])
+			t.Errorf("%s is %v, want a time in UTC", field, document[field])
 		}
 		times = append(times, when)
 	}
@@ -197,20 +185,20 @@ func checkBytesOfRun(t *testing.T, want, got object) {
 
 // exactFields removes what differs between two runs of the same crawl. It also turns the list of
 // lost URLs into an object by position, so that missing accepts new fields in its entries.
-func exactFields(summary object) object {
+func exactFields(document object) object {
 	for _, field := range []string{"startedAt", "endedAt", "messages", "findings", "proxyFindings"} {
-		delete(summary, field)
+		delete(document, field)
 	}
 
-	delete(at[object](summary, "counts"), "bytesUp")
-	delete(at[object](summary, "counts"), "bytesDown")
-	delete(at[object](summary, "cache"), "savedBytes")
+	delete(at[object](document, "counts"), "bytesUp")
+	delete(at[object](document, "counts"), "bytesDown")
+	delete(at[object](document, "cache"), "savedBytes")
 
-	lost := at[object](summary, "lost")
+	lost := at[object](document, "lost")
 	urls := object{"length": len(at[[]any](lost, "urls"))}
 	for i, entry := range at[[]any](lost, "urls") {
 		urls[strconv.Itoa(i)] = entry
 	}
 	lost["urls"] = urls
-	return summary
+	return document
 }

@@ -166,9 +166,14 @@ func TestUsageStores_WriteSamples(t *testing.T) {
 	writeSample(t, "usage-valkey.json", dump(t, server))
 }
 
+// usageURL returns the value of --lease-store for a copy of the release's file of usage.
+func (r release) usageURL(t *testing.T) string {
+	return "file://" + strings.TrimSuffix(r.copyOf(t, "leases.db.usage"), ".usage")
+}
+
 func TestUsageFile_OpensWhole(t *testing.T) {
 	eachRelease(t, "leases.db.usage", func(t *testing.T, r release) {
-		checkUsageStore(t, r, "file://"+strings.TrimSuffix(r.copyOf(t, "leases.db.usage"), ".usage"))
+		checkUsageStore(t, r, r.usageURL(t))
 	})
 }
 

@@ -121,10 +121,8 @@ func (e *Emulator) arrive(c *call, handle handler) (out outcome) {
 }
 
 func (e *Emulator) effect(c *call, handle handler) (proto.Message, error) {
-	if !e.opts.AcceptUndefined {
-		if err := c.checkDefined(); err != nil {
-			return nil, err
-		}
+	if err := c.checkDefined(); err != nil {
+		return nil, err
 	}
 
 	if c.project == nil && !strings.HasPrefix(c.name, "images.") { // public images belong to other projects

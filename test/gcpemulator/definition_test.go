@@ -144,22 +144,18 @@ func TestUndefinedNamesAreRejected(t *testing.T) {
 		{insert, fmt.Sprintf(rule, "", `, "source_ranges": ["10.0.0.0/8"]`), "source_ranges"},
 		{insert, fmt.Sprintf(rule, `, "port": "80"`, ""), "port"},
 	} {
-		code, response := send(Options{}, tc.request, tc.body)
+		code, response := send(tc.request, tc.body)
 		if tc.want == "" && code != http.StatusOK ||
 			tc.want != "" && (code != http.StatusBadRequest || !strings.Contains(response, tc.want)) {
 			t.Errorf("%s %s: %d %s; want the error %q", tc.request, tc.body, code, response, tc.want)
 		}
 	}
-
-	if code, response := send(Options{AcceptUndefined: true}, list+"returnPartialSuccess=true", ""); code != http.StatusOK {
-		t.Errorf("with AcceptUndefined: %d %s", code, response)
-	}
 }
 
 // send sends one request, which is a method and a path within the project, to a new emulator.
-func send(o Options, request, body string) (code int, response string) {
+func send(request, body string) (code int, response string) {
 	method, path, _ := strings.Cut(request, " ")
 	w := httptest.NewRecorder()
-	New(o).ServeHTTP(w, httptest.NewRequest(method, "/compute/v1/projects/project-a/"+path, strings.NewReader(body)))
+	New(Options{}).ServeHTTP(w, httptest.NewRequest(method, "/compute/v1/projects/project-a/"+path, strings.NewReader(body)))
 	return w.Code, w.Body.String()
 }

@@ -40,9 +40,6 @@ type Options struct {
 	// DensePages applies filters before the results are split into pages. By default they apply
 	// afterwards, so a page may be empty although more results follow.
 	DensePages bool
-	// AcceptUndefined turns off the check of requests against the SDK's definition of the API. It is
-	// for the tests of older releases, which send returnPartialSuccess.
-	AcceptUndefined bool
 	// Addresses are the external addresses to assign, one per instance, in this order. When none is
 	// left, creations fail. The default is a large pool of loopback addresses on which nothing listens.
 	Addresses []string

@@ -1,9 +1,9 @@
-// Package upgrade upgrades running installations of the released commits to the working tree, as
-// docs/operations/upgrade-backup.md describes, while a crawler and a gateway of that commit use
-// them. It also starts epx up and epx serve on the data directories in test/compat/testdata/stored.
+// Package upgrade upgrades a running installation of the previous release to the working tree, as
+// docs/operations/upgrade-backup.md describes, while crawlers use it. Stored data of any age is the
+// subject of test/compat.
 //
-// The script build takes a release from Git and builds it. The tests are part of make test-full,
-// and run alone with
+// The script build names that release, takes it from Git and builds it. The upgrade on a host is
+// part of make test-full, and runs alone with
 //
 //	make test-full PKG=./test/upgrade
 //

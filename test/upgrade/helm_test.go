@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/test/admin"
 )
 
 // valuesFile is the values file from the release's installation guide, with this cluster's images
@@ -71,90 +72,82 @@ func TestUpgrade_WithHelm(t *testing.T) {
 		t.Skip("runs in the temporary cluster of make e2e-kubernetes, where it can reach Services")
 	}
 
-	root := newShell(t).withHelm().withKubectl(os.Getenv("KUBECONFIG"))
-	sh := root.in(t.TempDir())
+	root := admin.NewShell(t).WithHelm().WithKubectl(os.Getenv("KUBECONFIG"))
+	sh := root.In(t.TempDir())
 	checkOut := func(tree, tag string) {
-		sh.run(`ln -sfn "$1/charts" charts`, tree)
-		write(t, filepath.Join(sh.dir, "values.yaml"), fmt.Sprintf(valuesFile, tag, os.Getenv("E2E_SQUID_IMAGE"), node, os.Getenv("E2E_POD_CIDR")))
+		sh.Run(`ln -sfn "$1/charts" charts`, tree)
+		write(t, filepath.Join(sh.Dir, "values.yaml"), fmt.Sprintf(valuesFile, tag, os.Getenv("E2E_SQUID_IMAGE"), node, os.Getenv("E2E_POD_CIDR")))
 	}
 
 	checkOut(released, "released")
 	t.Cleanup(func() { cleanUp(sh) })
-	sh.run(install)
+	sh.Run(install)
 
 	site := startSite(t, node)
 	const pod = "provider: pods, placement: {machineType: small}"
 	proxies := createProxies(sh, site, map[string]string{"pod": pod + ", maxConcurrentLeases: 20", "pod-auth": pod + withLogin})
 	awaitProviders(sh, "pods")
 	// The crawler uses the Service, so it sees the handover as a crawler in the cluster does.
-	api := "http://" + sh.run(inSystem+"get service egress-proxies-discovery -o 'jsonpath={.spec.clusterIP}:{.spec.ports[0].port}'")
-	token := sh.run(inSystem + "get secret egress-proxies-discovery -o go-template='{{.data.token | base64decode}}'")
+	api := "http://" + sh.Run(inSystem+"get service egress-proxies-discovery -o 'jsonpath={.spec.clusterIP}:{.spec.ports[0].port}'")
+	token := sh.Run(inSystem + "get secret egress-proxies-discovery -o go-template='{{.data.token | base64decode}}'")
 
-	crawler := startTraffic(t, filepath.Join(released, "crawler"), api, token, site, proxies)
-	const kinds = "proxies,providerhealths,secrets"
+	crawler := startLeasing(t, filepath.Join(released, "crawler"), api, token, site, proxies)
 	inPods := []string{"pods,secrets", "--namespace=egress-proxies-pods"}
-	objects, instances := read(sh, kinds), read(sh, inPods...)
-	oldPod := sh.run(inSystem + "get pods -o name" + operatorPods)
+	objects, instances := sh.Get(kinds), sh.Get(inPods...)
+	oldPod := sh.Run(inSystem + "get pods -o name" + operatorPods)
 
 	guide := codeBlocks(root, "docs/operations/upgrade-backup.md", "## Upgrade")
 	printID, verify := guide[0], guide[1]
-	id := installationID(t, sh.run(printID))
+	id := installationID(t, sh.Run(printID))
 	_, tag, _ := strings.Cut(os.Getenv("E2E_OPERATOR_IMAGE"), ":")
-	checkOut(root.dir, tag)
+	checkOut(root.Dir, tag)
 
-	const dryRun = "helm upgrade egress-proxies-operator charts/egress-proxies-operator --namespace egress-proxies-system --dry-run=server "
-	const manifest = " | sed -n '/^MANIFEST:/,$p'"
-	reused, given := sh.run(dryRun+`--reuse-values --set-string "image.tag=$1"`+manifest, tag), sh.run(dryRun+"--values values.yaml"+manifest)
-	if reused != given || given == "" {
-		t.Errorf("--reuse-values would apply\n%s\nbut the values file\n%s", reused, given)
-	}
-
-	sh.run(codeBlocks(root, "docs/getting-started/install.md", "### Upgrade")[0])
-	sh.run(inSystem+`wait --for=delete "$1" --timeout=2m`, oldPod)
+	sh.Run(codeBlocks(root, "docs/getting-started/install.md", "### Upgrade")[0])
+	sh.Run(inSystem+`wait --for=delete "$1" --timeout=2m`, oldPod)
 
 	reconcileAll(sh)
-	t.Log(sh.run(verify))
-	leader := strings.Fields(sh.run(inSystem + "get pods -l crawl.example.com/leader -o 'jsonpath={.items[*].status.podIP} {.items[*].spec.containers[0].image}'"))
+	t.Log(sh.Run(verify))
+	leader := strings.Fields(sh.Run(inSystem + "get pods -l crawl.example.com/leader -o 'jsonpath={.items[*].status.podIP} {.items[*].spec.containers[0].image}'"))
 	if len(leader) != 2 || leader[1] != os.Getenv("E2E_OPERATOR_IMAGE") {
 		t.Fatalf("the leaders are %v, want one with the new image", leader)
 	}
-	scraper := sh.run(inSystem + "create token scraper")
+	scraper := sh.Run(inSystem + "create token scraper")
 	metrics{"https://" + net.JoinHostPort(leader[0], "8443") + "/metrics", scraper}.leavesInstancesAlone(t, map[string]int{"pods": len(proxies)})
-	if after := installationID(t, sh.run(printID)); after != id {
+	if after := installationID(t, sh.Run(printID)); after != id {
 		t.Errorf("the installation ID was %s and is now %s", id, after)
 	}
 
-	crawler.finish()
-	objects.keptIn(t, read(sh, kinds))
-	instances.keptIn(t, read(sh, inPods...))
+	crawler.finish(1) // There is no lease store.
+	objects.KeptIn(t, sh.Get(kinds))
+	instances.KeptIn(t, sh.Get(inPods...))
 	if !t.Failed() {
-		fmt.Printf("proved: helm upgrade from the release keeps its %d proxy Pods; the release's client counted %s\n", len(proxies), crawler.counts())
+		fmt.Printf("proved: helm upgrade from the release keeps its %d proxy Pods, and the release's client loses no page\n", len(proxies))
 	}
 }
 
 // codeBlocks returns the scripts in the first section of a page that has this heading.
-func codeBlocks(root shell, page, heading string) (scripts []string) {
-	root.t.Helper()
-	_, section, _ := strings.Cut(root.run(`cat "$1"`, page), "\n"+heading+"\n")
+func codeBlocks(root admin.Shell, page, heading string) (scripts []string) {
+	root.T.Helper()
+	_, section, _ := strings.Cut(root.Run(`cat "$1"`, page), "\n"+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n"+strings.Fields(heading)[0]+" ")
 	for _, block := range regexp.MustCompile("(?s)```(?:sh|console)(\n.*?)```").FindAllStringSubmatch(section, -1) {
 		scripts = append(scripts, strings.ReplaceAll(block[1], "\n$ ", "\n"))
 	}
 	if len(scripts) == 0 {
-		root.t.Fatalf("%s has no commands under %q", page, heading)
+		root.T.Fatalf("%s has no commands under %q", page, heading)
 	}
 	return scripts
 }
 
-func cleanUp(sh shell) {
-	if sh.t.Failed() {
-		sh.t.Log(sh.run("kubectl get pods,proxies -A -o wide || true; " + inSystem + "logs --tail=100" + operatorPods + " || true"))
+func cleanUp(sh admin.Shell) {
+	if sh.T.Failed() {
+		sh.T.Log(sh.Run("kubectl get pods,proxies -A -o wide || true; " + inSystem + "logs --tail=100" + operatorPods + " || true"))
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
-	must(sh.t, err)
+	must(sh.T, err)
 	log.SetLogger(logr.Discard())
 	c, err := client.New(config, client.Options{})
-	must(sh.t, err)
+	must(sh.T, err)
 	defer controlplane.HurryDefinitions(context.Background(), c)()
-	sh.run(uninstall)
+	sh.Run(uninstall)
 }

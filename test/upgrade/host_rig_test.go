@@ -1,25 +1,26 @@
 package upgrade
 
 import (
-	"encoding/base64"
 	"fmt"
 	"maps"
 	"net"
-	"net/http"
-	"net/http/httputil"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
+	"github.com/egress-proxies/egress-proxies-operator/test/admin"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -50,7 +51,7 @@ const (
 // dir/new. It has an API server without CRDs and an emulated Compute Engine.
 type host struct {
 	t               *testing.T
-	sh              shell
+	sh              admin.Shell
 	dir, kubeconfig string
 	api, metrics    string
 	// port is the port of every proxy. Each proxy has its own loopback address.
@@ -58,29 +59,13 @@ type host struct {
 	cloud *gcpemulator.Server
 }
 
-// releases lists the commits that count as released, oldest first.
-var releases = []string{
-	"c9625f6", "95653cd", "d928ec2", "3900f45b", "dc8f7f57", "a33de8e8", "f1c54f7e", "b67b3b75", "056d6092",
-}
-
-// eachRelease runs test for each release.
-func eachRelease(t *testing.T, test func(t *testing.T, release string)) {
-	eachReleaseSince(t, "c9625f6", test)
-}
-
-// eachReleaseSince leaves out the releases before first.
-func eachReleaseSince(t *testing.T, first string, test func(t *testing.T, release string)) {
-	for _, release := range releases[slices.Index(releases, first):] {
-		t.Run(release, func(t *testing.T) { test(t, release) })
-	}
-}
-
-func newHost(t *testing.T, release string) *host {
+func newHost(t *testing.T) *host {
 	t.Helper()
 	h := &host{t: t, dir: t.TempDir(), api: ports.Address(t), metrics: ports.Address(t), port: ports.Reserve(t)}
 	h.kubeconfig = filepath.Join(h.dir, "kubeconfig")
-	h.sh = newShell(t).withKubectl(h.kubeconfig)
-	h.sh.run(`test/upgrade/build "$2" "$1" manifests programs crawler; go build -o "$1/new/" ./cmd/operator ./cmd/egress-proxy`, h.dir, release)
+	h.sh = admin.NewShell(t).WithKubectl(h.kubeconfig)
+	h.sh.Run(`test/upgrade/build "$1" manifests programs crawler`, h.dir)
+	must(t, programs.Install(t.Context(), filepath.Join(h.dir, "new"), "operator", "egress-proxy", "egress-gateway"))
 
 	env, err := controlplane.New(t.Context())
 	must(t, err)
@@ -91,13 +76,17 @@ func newHost(t *testing.T, release string) *host {
 	write(t, h.kubeconfig, string(env.KubeConfig))
 
 	vms := []string{h.forwardProxy("127.0.142.1", false), h.forwardProxy("127.0.142.2", false)}
-	// Releases up to 0.9.0 send returnPartialSuccess, which the API no longer defines.
-	h.cloud, err = gcpemulator.New(gcpemulator.Options{Addresses: vms, AcceptUndefined: true}).Listen(t.Context(), "127.0.0.1:0")
+	h.cloud, err = gcpemulator.New(gcpemulator.Options{Addresses: vms}).Listen(t.Context(), "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { must(t, h.cloud.Close()) })
 
 	write(t, filepath.Join(h.dir, "providers.yaml"), fmt.Sprintf(providersFile, filepath.Join(h.dir, "state"), h.cloud.URL))
 	write(t, filepath.Join(h.dir, "tokens.yaml"), tokenFile)
+	certificate, key, err := authority.Generate(time.Now())
+	must(t, err)
+	write(t, filepath.Join(h.dir, "ca.crt"), string(certificate))
+	write(t, filepath.Join(h.dir, "ca.key"), string(key))
+
 	t.Cleanup(func() {
 		for _, pid := range h.proxyPIDs() {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
@@ -109,29 +98,39 @@ func newHost(t *testing.T, release string) *host {
 // forwardProxy emulates the proxy on a VM or at a vendor, and returns its address. It rejects a
 // wrong password, and a missing one if needsLogin is set.
 func (h *host) forwardProxy(ip string, needsLogin bool) string {
-	login := "Basic " + base64.StdEncoding.EncodeToString([]byte("crawler:first-password"))
-	forward := &httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: &http.Transport{}}
-	servers.Site(h.t, net.JoinHostPort(ip, strconv.Itoa(h.port)), func(w http.ResponseWriter, r *http.Request) {
-		if got := r.Header.Get("Proxy-Authorization"); got != login && (needsLogin || got != "") {
-			w.WriteHeader(http.StatusProxyAuthRequired)
-			return
-		}
-		forward.ServeHTTP(w, r)
+	isLogin := forwardproxy.StaticCredentials("crawler", "first-password")
+	servers.Proxy(h.t, servers.Listen(h.t, net.JoinHostPort(ip, strconv.Itoa(h.port))), forwardproxy.Config{
+		Dial: new(net.Dialer).DialContext,
+		Authorize: func(username, password string, given bool) bool {
+			return isLogin(username, password, given) || !given && !needsLogin
+		},
 	})
 	return ip
 }
 
-// startOperator runs bin/operator with flags that every release has, and with the given ones.
-func (h *host) startOperator(log string, flags ...string) (stop func()) {
+func (h *host) startOperator(log string) *process {
 	h.t.Helper()
-	return h.start("operator", log, append(flags,
+	return h.start("operator", log,
 		"--providers-config=providers.yaml", "--require-auth", "--token-file=tokens.yaml", "--external-allow-cidrs=127.0.0.0/8",
+		"--lease-store=file://"+filepath.Join(h.dir, "leases.db"), "--inspect-ca-cert-file=ca.crt", "--inspect-ca-key-file=ca.key",
 		"--discovery-bind-address="+h.api, "--metrics-bind-address="+h.metrics, "--metrics-secure=false", "--health-probe-bind-address=0",
-		"--drift-poll=1s", "--provisioning-poll=1s", "--deletion-poll=1s", "--gc-interval=10s", "--gc-min-age=1m")...)
+		"--drift-poll=1s", "--provisioning-poll=1s", "--deletion-poll=1s", "--gc-interval=10s", "--gc-min-age=1m")
 }
 
-// start runs a program in bin. stop returns when it has shut down.
-func (h *host) start(program, log string, flags ...string) (stop func()) {
+// process is a running program of the host.
+type process struct {
+	t     *testing.T
+	cmd   *exec.Cmd
+	ended chan error
+}
+
+func (p *process) terminate() { must(p.t, p.cmd.Process.Signal(syscall.SIGTERM)) }
+
+// awaitEnd fails the test unless the program exits with 0.
+func (p *process) awaitEnd() { must(p.t, eventually.Receive(p.t, "the end of "+p.cmd.Path, p.ended)) }
+
+// start runs a program in bin.
+func (h *host) start(program, log string, flags ...string) *process {
 	h.t.Helper()
 	out, err := os.Create(filepath.Join(h.dir, log))
 	must(h.t, err)
@@ -152,10 +151,7 @@ func (h *host) start(program, log string, flags ...string) (stop func()) {
 		}
 	})
 
-	return func() {
-		must(h.t, cmd.Process.Signal(syscall.SIGTERM))
-		must(h.t, eventually.Receive(h.t, "the end of "+program, ended))
-	}
+	return &process{t: h.t, cmd: cmd, ended: ended}
 }
 
 func (h *host) log(name string) string {
@@ -179,7 +175,7 @@ func (h *host) proxyPIDs() (pids []int) {
 }
 
 // stateFiles returns the names and checksums of the local provider's records and credential files.
-func (h *host) stateFiles() string { return h.sh.in(h.dir).run("sha256sum state/*.json state/*.auth") }
+func (h *host) stateFiles() string { return h.sh.In(h.dir).Run("sha256sum state/*.json state/*.auth") }
 
 // cloudChanges counts the calls to the cloud that are not reads, by method.
 func (h *host) cloudChanges() map[string]int {
@@ -188,4 +184,16 @@ func (h *host) cloudChanges() map[string]int {
 		return strings.Contains(method, ".get") || strings.HasSuffix(strings.ToLower(method), "list") || strings.HasSuffix(method, ".wait")
 	})
 	return calls
+}
+
+func write(t *testing.T, file, text string) {
+	t.Helper()
+	must(t, os.WriteFile(file, []byte(text), 0o600))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -13,22 +13,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-func TestUpgrade_OnAHost(t *testing.T) {
-	tier.Full(t, "builds the release, and waits for renewals and an orphan sweep")
-	eachRelease(t, upgradeOnAHost)
-}
+const applyCRDs = "kubectl apply -k config/crd; kubectl wait --for=condition=Established crd --all --timeout=2m"
 
-func upgradeOnAHost(t *testing.T, release string) {
-	h := newHost(t, release)
-	h.sh.in(h.dir).run("kubectl apply -k config/crd && kubectl wait --for=condition=Established crd --all --timeout=2m")
-	stop := h.startOperator("old.log")
+func TestUpgrade_ReplacesNoInstanceAndLosesNoPage(t *testing.T) {
+	tier.Full(t, "builds the previous release, and waits for renewals and an orphan sweep")
+	h := newHost(t)
+	h.sh.In(h.dir).Run(applyCRDs)
+	oldOperator := h.startOperator("old-operator.log")
 
 	site := startSite(t, "127.0.0.1")
 	local := fmt.Sprintf("provider: host, port: %d", h.port)
 	vm := fmt.Sprintf("provider: cloud, port: %d, placement: {zone: us-central1-a, machineType: e2-micro, image: projects/debian-cloud/global/images/family/debian-12}", h.port)
 	external := fmt.Sprintf("mode: External, endpoint: {port: %d, host: ", h.port)
+	// The tier keeps the crawl off the capped proxy, which a gateway may not use without an operator.
 	proxies := createProxies(h.sh, site, map[string]string{
-		"local":         local + ", maxConcurrentLeases: 20",
+		"local":         local + ", maxConcurrentLeases: 20, tier: 1",
 		"local-auth":    local + withLogin,
 		"vm":            vm,
 		"vm-auth":       vm + withLogin + ", cloudInit: {secretRef: {name: squid}}",
@@ -37,27 +36,22 @@ func upgradeOnAHost(t *testing.T, release string) {
 	})
 	awaitProviders(h.sh, "host", "cloud")
 
-	crawler := startTraffic(t, filepath.Join(h.dir, "crawler"), "http://"+h.api, crawlerToken, site, proxies)
-	const kinds = "proxies,providerhealths,secrets"
-	objects, pids, state, changes := read(h.sh, kinds), h.proxyPIDs(), h.stateFiles(), h.cloudChanges()
+	crawler := startLeasing(t, filepath.Join(h.dir, "crawler"), "http://"+h.api, crawlerToken, site, proxies)
+	objects, pids, state, changes := h.sh.Get(kinds), h.proxyPIDs(), h.stateFiles(), h.cloudChanges()
 	if len(pids) != 2 || changes["instances.insert"] != 2 {
 		t.Fatalf("the release runs the processes %v and has made the calls %v, want two instances of each provider", pids, changes)
 	}
 
-	h.sh.run(`kubectl apply -k config/crd && kubectl wait --for=condition=Established crd --all --timeout=2m
-		mv "$1"/new/* "$1"/bin/`, h.dir)
-	stop()
-	crawler.await(crawler.now(), holders, "fetch") // while no operator runs
-	h.startOperator("new.log")
+	rollOut(h, oldOperator, crawler)
 
 	reconcileAll(h.sh)
 	metrics{url: "http://" + h.metrics + "/metrics"}.leavesInstancesAlone(t, map[string]int{"host": 2, "cloud": 2})
-	objects.keptIn(t, read(h.sh, kinds))
-	if before, after := installationID(t, h.log("old.log")), installationID(t, h.log("new.log")); before != after {
+	objects.KeptIn(t, h.sh.Get(kinds))
+	if before, after := installationID(t, h.log("old-operator.log")), installationID(t, h.log("new-operator.log")); before != after {
 		t.Errorf("the installation ID was %s and is now %s", before, after)
 	}
 
-	crawler.finish()
+	crawler.finish(0) // The lease store keeps every lease.
 	if after := h.proxyPIDs(); !slices.Equal(pids, after) {
 		t.Errorf("the local proxies had the process IDs %v and now have %v", pids, after)
 	}
@@ -67,24 +61,63 @@ func upgradeOnAHost(t *testing.T, release string) {
 	if after := h.cloudChanges(); !maps.Equal(changes, after) {
 		t.Errorf("the calls that change the cloud were %v and are now %v", changes, after)
 	}
-	if t.Failed() {
-		return
+	if !t.Failed() {
+		changeAndDeleteInstances(h, site)
+	}
+}
+
+// rollOut replaces the operator and the gateway during a crawl. Helm changes both Deployments at
+// once, so a new gateway can start beside the old operator, and an old one can outlive it.
+func rollOut(h *host, oldOperator *process, crawler *leasing) {
+	c := newCrawl(h)
+	oldGateway := h.startGateway("old-gateway", c.caFile)
+	stopUsingOld := c.use(oldGateway)
+	c.awaitPages(oldGateway)
+	finishDownload := c.beginDownload(oldGateway)
+
+	h.sh.Run(applyCRDs+`; mv "$1"/new/* "$1"/bin/`, h.dir)
+	newGateway := h.startGateway("new-gateway", c.caFile)
+	stopUsingNew := c.use(newGateway)
+	c.awaitPages(oldGateway)
+
+	oldOperator.terminate()
+	oldOperator.awaitEnd()
+	c.awaitPages(oldGateway)
+	crawler.await("hold/* page")
+
+	h.startOperator("new-operator.log")
+	c.awaitPages(newGateway, oldGateway)
+	for _, g := range []*gateway{newGateway, oldGateway} {
+		c.get(g, ",name=local,wait=30", "/capped") // This needs a lease from the new operator.
 	}
 
-	// The new operator can also change and delete what the old one created.
-	h.sh.run(`kubectl delete proxy vm vm-auth --timeout=2m; kubectl patch secret login -p '{"stringData":{"password":"second-password"}}'`)
-	address := h.sh.run("kubectl get proxy local-auth -o jsonpath={.status.ip}:{.status.port}")
+	stopUsingOld()
+	oldGateway.terminate()
+	eventually.True(h.t, "the old gateway draining", func() bool { return oldGateway.ready(h.t.Context()) != nil })
+	finishDownload()
+	oldGateway.awaitEnd()
+
+	c.awaitPages(newGateway)
+	stopUsingNew()
+	h.t.Logf("the pages by gateway and parameters are %v", c.pages)
+}
+
+// changeAndDeleteInstances checks that the new operator can manage what the old one has created.
+func changeAndDeleteInstances(h *host, site string) {
+	t, pids := h.t, h.proxyPIDs()
+	h.sh.Run(`kubectl delete proxy vm vm-auth --timeout=2m; kubectl patch secret login -p '{"stringData":{"password":"second-password"}}'`)
+	address := h.sh.Run("kubectl get proxy local-auth -o jsonpath={.status.ip}:{.status.port}")
 	eventually.True(t, "the old egress-proxy accepts the new password", func() bool {
 		proxy := &url.URL{Scheme: "http", Host: address, User: url.UserPassword("crawler", "second-password")}
-		res, err := (&http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}, Timeout: eventually.DefaultLimit}).Get(site)
-		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
+		_, err := fetch(t.Context(), &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}, site, "page")
+		return err == nil
 	})
 
 	if after := h.proxyPIDs(); !slices.Equal(pids, after) {
 		t.Errorf("a new password changed the process IDs from %v to %v", pids, after)
 	}
 
-	h.sh.run("kubectl delete proxies --all --timeout=2m")
+	h.sh.Run("kubectl delete proxies --all --timeout=2m")
 	if pids, left := h.proxyPIDs(), h.cloud.Leftovers(); len(pids)+len(left) > 0 {
 		t.Errorf("deleting the Proxies left the processes %v and the cloud resources %v", pids, left)
 	}

@@ -1,18 +1,18 @@
-// Command crawler generates lease traffic for the upgrade tests, which compile it against a
-// released Go client. From this repository it may therefore use only the API that pkg/client had in
-// that release.
+// Command crawler fetches a page through leased proxies. The upgrade tests compile it against the Go
+// client of the previous release, so it may use only that client's API.
 //
 //	TOKEN=… crawler API SITE PROXY...
 //
-// Each PROXY is the value of a Proxy's attribute "name". The crawler prints the outcome of every
-// operation as a line of JSON, and runs until its standard input is closed.
+// Each PROXY is the value of a Proxy's attribute "name", and gets the two workers cycle/PROXY and
+// hold/PROXY. Each line of the output is a worker's name and one of the events page, renewal, loss
+// (of a lease) and error, which a message follows. The crawler runs until its standard input is closed.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"sync"
 
@@ -31,33 +31,20 @@ func main() {
 }
 
 func run(api, site string, proxies []string) error {
-	options := client.Options{BaseURL: api, Token: os.Getenv("TOKEN"), Logger: slog.New(retries{})}
-	shared, err := client.New(options)
+	c, err := client.New(client.Options{BaseURL: api, Token: os.Getenv("TOKEN")})
 	if err != nil {
 		return err
 	}
 
 	stop := make(chan struct{})
-	var wg sync.WaitGroup
+	var workers sync.WaitGroup
 	for _, proxy := range proxies {
-		// The shared client learns of a new ledger from its next grant. A client with a single
-		// lease learns of it when it renews.
-		single, err := client.New(options)
-		if err != nil {
-			return err
-		}
-		wg.Go(worker{"cycle/" + proxy, shared, site, stop}.repeat(func(w worker) { w.cycle(proxy) }))
-		wg.Go(worker{"hold/" + proxy, shared, site, stop}.repeat(func(w worker) { w.hold(proxy) }))
-		wg.Go(worker{"hold-alone/" + proxy, single, site, stop}.repeat(func(w worker) { w.hold(proxy) }))
+		workers.Go(func() { worker{"cycle/" + proxy, c, site, stop}.repeat(proxy, worker.cycle) })
+		workers.Go(func() { worker{"hold/" + proxy, c, site, stop}.repeat(proxy, worker.hold) })
 	}
-	wg.Go(worker{"list", shared, site, stop}.repeat(func(w worker) { w.list(proxies) }))
 
 	_, err = io.Copy(io.Discard, os.Stdin)
 	close(stop)
-	wg.Wait()
-	if err != nil {
-		return err
-	}
-
-	return shared.Close(context.Background())
+	workers.Wait()
+	return errors.Join(err, c.Close(context.Background()))
 }

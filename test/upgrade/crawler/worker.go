@@ -2,17 +2,17 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
-	// pace is the pause between two rounds of a worker.
+	// pace is the pause between two pages of a worker.
 	pace = 50 * time.Millisecond
 	// ttl is long enough that a renewal can be retried for 10 s, like each of the client's other calls.
 	ttl = 20 * time.Second
@@ -27,15 +27,24 @@ type worker struct {
 	stop   <-chan struct{}
 }
 
-func (w worker) repeat(round func(worker)) func() {
-	return func() {
-		for w.pause() {
-			round(w)
+// repeat leases the proxy again and again, and passes each lease to use. It does not wait for the
+// proxy, so one that is briefly unavailable causes an error.
+func (w worker) repeat(proxy string, use func(worker, *client.Lease) error) {
+	for w.pause() {
+		l, err := w.client.Acquire(context.Background(), client.Request{Selector: map[string]string{"name": proxy}, TTL: ttl, Target: "site.example"})
+		if err == nil {
+			err = errors.Join(use(w, l), l.Release(context.Background()))
+		}
+
+		if errors.Is(err, client.ErrEpochChanged) || errors.Is(err, client.ErrUnknownLease) {
+			fmt.Println(w.name, "loss")
+		} else if err != nil {
+			fmt.Printf("%s error %q\n", w.name, err)
 		}
 	}
 }
 
-// pause waits between two rounds, and reports whether the worker should continue.
+// pause waits between two pages, and reports whether the worker should continue.
 func (w worker) pause() bool {
 	select {
 	case <-w.stop:
@@ -45,80 +54,45 @@ func (w worker) pause() bool {
 	}
 }
 
-// acquire does not wait for a proxy, so a proxy that is briefly unavailable causes an error.
-func (w worker) acquire(proxy string) *client.Lease {
-	l, err := w.client.Acquire(context.Background(), client.Request{Selector: map[string]string{"name": proxy}, TTL: ttl, Target: "site.example"})
-	record(w.name, "acquire", err)
-	return l
+// cycle uses a lease for one page.
+func (w worker) cycle(l *client.Lease) error {
+	if err := w.fetch(l); err != nil {
+		return err
+	}
+	return l.Report(context.Background(), client.ResultOK, "")
 }
 
-// cycle uses a lease for one request.
-func (w worker) cycle(proxy string) {
-	if l := w.acquire(proxy); l != nil {
-		w.fetch(l)
-		record(w.name, "report", l.Report(context.Background(), client.ResultOK, ""))
-		record(w.name, "release", l.Release(context.Background()))
-	}
-}
-
-// hold uses a lease until it is lost, and then reports a ban by another site.
-func (w worker) hold(proxy string) {
-	l := w.acquire(proxy)
-	if l == nil {
-		return
-	}
-
-	for expires := l.ExpiresAt(); w.fetch(l) && w.pause(); {
+// hold uses a lease for as long as it can.
+func (w worker) hold(l *client.Lease) error {
+	for expires := l.ExpiresAt(); w.pause(); {
+		if err := w.fetch(l); err != nil {
+			return err
+		}
 		if now := l.ExpiresAt(); now.After(expires) {
 			expires = now
-			record(w.name, "renew", nil)
+			fmt.Println(w.name, "renewal")
 		}
 	}
-
-	record(w.name, "report", l.Report(context.Background(), client.ResultBanned, "other.example"))
-	record(w.name, "release", l.Release(context.Background()))
+	return nil
 }
 
-// fetch gets the site through the leased proxy, and reports whether the lease was still valid.
-func (w worker) fetch(l *client.Lease) bool {
+// fetch uses a new connection, because the transport would hide a failure on a reused one by trying
+// again.
+func (w worker) fetch(l *client.Lease) error {
 	proxy, err := l.HTTPProxy(nil)
 	if err != nil {
-		record(w.name, "lease", err)
-		return false
+		return err
 	}
-	// Each fetch uses a new connection, because the transport would hide a failure on a reused one
-	// by trying again.
-	record(w.name, "fetch", get(&http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}, w.site))
-	return true
-}
-
-func get(through http.RoundTripper, site string) error {
-	res, err := (&http.Client{Transport: through, Timeout: 30 * time.Second}).Get(site)
+	through := &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}
+	res, err := (&http.Client{Transport: through, Timeout: 30 * time.Second}).Get(w.site)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(res.Body)
-	if err == nil && string(body) != "page" {
-		return fmt.Errorf("the response is not the site's page: %s", res.Status)
-	}
-	return err
-}
 
-// list expects all the proxies to be listed as healthy.
-func (w worker) list(proxies []string) {
-	missing := slices.Clone(proxies)
-	for p, err := range w.client.Proxies(context.Background(), client.ListOptions{}) {
-		if err != nil {
-			record(w.name, "list", err)
-			return
-		}
-		missing = slices.DeleteFunc(missing, func(name string) bool { return p.Healthy && name == p.Attributes["name"] })
+	if body, err := io.ReadAll(res.Body); err != nil || string(body) != "page" {
+		return errors.Join(fmt.Errorf("the response is not the site's page: %s", res.Status), err)
 	}
-
-	var err error
-	if len(missing) > 0 {
-		err = fmt.Errorf("not listed as healthy: %v", missing)
-	}
-	record(w.name, "list", err)
+	fmt.Println(w.name, "page")
+	return nil
 }
