@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// printedLinks lists the links in the programs, alerts, dashboards, charts and samples of every
-// release since d928ec2. Installed copies keep showing them, so a line is never removed.
+// printedLinks lists the links in the programs, alerts, dashboards, charts and samples. Installed
+// copies keep showing them, so a line stays for as long as the previous release has that link.
 const printedLinks = "test/docs/testdata/printed-links.txt"
 
 var (
