@@ -20,7 +20,9 @@ const (
 	ReasonTenantTrustNotAllowed = "TenantTrustNotAllowed"
 	ReasonInvalidSiteCA         = "InvalidSiteCA"
 	SiteReasonHostTooBroad      = "HostTooBroad"
-	SiteReasonOlderGateway      = "OlderGateway"
+
+	// Deprecated: The operator no longer sets this reason.
+	SiteReasonOlderGateway = "OlderGateway"
 )
 
 // Site says how a crawled site shows that it blocks a request, and how the exits of the Site's namespace are used for it.
@@ -292,7 +294,7 @@ type SiteStatus struct {
 	// +optional
 	Pacing *SitePacing `json:"pacing,omitempty"`
 	// conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. If all hosts are shadowed, it is False and Stalled is True.
-	// While a field has no effect, Applied is False with the reason TenantTrustNotAllowed, HostTooBroad or OlderGateway.
+	// While a field has no effect, Applied is False with the reason TenantTrustNotAllowed or HostTooBroad.
 	// +kubebuilder:validation:XValidation:rule="self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))",message="lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z"
 	// +listType=map
 	// +listMapKey=type

@@ -201,7 +201,7 @@ func (u *user) statusAbout(f gatewayapi.Finding) string {
 	f.Principal = "default"
 	report, _ := json.Marshal(gatewayapi.Report{Findings: []gatewayapi.Finding{f}})
 	req, _ := http.NewRequestWithContext(u.t.Context(), http.MethodPost,
-		state.API+gatewayapi.ReportPath+"?id=second", bytes.NewReader(report))
+		state.API+gatewayapi.ReportPath+gatewayapi.Query("second"), bytes.NewReader(report))
 	req.Header.Set("Authorization", "Bearer "+state.GatewayToken)
 
 	res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)

@@ -399,7 +399,7 @@ spec:
               conditions:
                 description: |-
                   conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. If all hosts are shadowed, it is False and Stalled is True.
-                  While a field has no effect, Applied is False with the reason TenantTrustNotAllowed, HostTooBroad or OlderGateway.
+                  While a field has no effect, Applied is False with the reason TenantTrustNotAllowed or HostTooBroad.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

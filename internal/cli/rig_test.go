@@ -120,7 +120,7 @@ func serveReport(t *testing.T, r gatewayapi.Report, changes ...func(*server.Opti
 
 	report, _ := json.Marshal(r)
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
-		os.Getenv("EGRESS_API")+gatewayapi.ReportPath+"?id=g", bytes.NewReader(report))
+		os.Getenv("EGRESS_API")+gatewayapi.ReportPath+gatewayapi.Query("g"), bytes.NewReader(report))
 	req.Header.Set("Authorization", "Bearer "+gatewayToken)
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {

@@ -24,8 +24,6 @@ import (
 type siteField struct {
 	// flag sets the field in epx create site.
 	flag string
-	// predatesSupport says that every released gateway applies the field.
-	predatesSupport bool
 	// needsInspection says that passthrough takes the field's effect away.
 	needsInspection bool
 	// isNotCopied says that --from leaves the field out.
@@ -33,23 +31,23 @@ type siteField struct {
 }
 
 var siteFields = map[string]siteField{
-	"hosts":              {flag: "--host=b.example", predatesSupport: true, isNotCopied: true},
+	"hosts":              {flag: "--host=b.example", isNotCopied: true},
 	"hostsWithHeader":    {flag: "--hosts-with-header=X-Shop", isNotCopied: true},
-	"rules":              {flag: "--banned-text=captcha", predatesSupport: true, needsInspection: true},
+	"rules":              {flag: "--banned-text=captcha", needsInspection: true},
 	"expect":             {flag: "--expect=price", needsInspection: true},
-	"cooldown":           {flag: "--cooldown=5m", predatesSupport: true},
-	"maxTries":           {flag: "--max-tries=2", predatesSupport: true},
-	"controlPath":        {flag: "--control-path=/about", predatesSupport: true, needsInspection: true},
+	"cooldown":           {flag: "--cooldown=5m"},
+	"maxTries":           {flag: "--max-tries=2"},
+	"controlPath":        {flag: "--control-path=/about", needsInspection: true},
 	"repeatablePosts":    {flag: "--repeat-posts=/graphql", needsInspection: true},
 	"mirror":             {flag: "--mirror"},
 	"streaming":          {flag: "--streaming"},
-	"passthrough":        {flag: "--passthrough", predatesSupport: true},
+	"passthrough":        {flag: "--passthrough"},
 	"insecureSkipVerify": {flag: "--insecure-skip-verify", needsInspection: true, isNotCopied: true},
 	"refuse":             {flag: "--refuse=font", needsInspection: true},
 	"robots":             {flag: "--robots=examplebot", needsInspection: true},
-	"rateLimit":          {flag: "--rate=2/s", predatesSupport: true},
+	"rateLimit":          {flag: "--rate=2/s"},
 	"learning":           {flag: "--no-learning"},
-	"maxTier":            {flag: "--max-tier=1", predatesSupport: true},
+	"maxTier":            {flag: "--max-tier=1"},
 }
 
 // Several packages name the fields of a Site one by one. A new field fails this test until each of
@@ -70,7 +68,6 @@ func TestSiteSpec_EveryListOfFieldsIsComplete(t *testing.T) {
 			}
 
 			c.reachesGateways()
-			c.isReportedForOlderGateways()
 			c.isRejectedBesideHostsWithHeader()
 			c.warnsUnderPassthrough()
 			c.isCopied()
@@ -118,16 +115,6 @@ func (c *siteFieldCheck) reachesGateways() {
 
 	if back := siteobject.Object(&received); !sameJSON(back.Spec, c.site.Spec) {
 		c.Errorf("siteobject.Spec, site.Spec or siteobject.Object loses the field; gateways get %s", encoded)
-	}
-}
-
-func (c *siteFieldCheck) isReportedForOlderGateways() {
-	support := site.Support{Changed: func() {}}
-	defer support.Connect(nil)()
-
-	spec, _ := sitestatus.TrustedSpec(c.site)
-	if ignored := support.Ignored(spec); slices.Contains(ignored, c.name) == c.predatesSupport {
-		c.Errorf("the first release is said to ignore %q; correct newerFields in site/fields.go", ignored)
 	}
 }
 

@@ -62,8 +62,6 @@ type Engine struct {
 	Meter *usage.Meter
 	// Sites holds the current Sites.
 	Sites site.Holder
-	// SiteSupport knows which fields of a Site the connected gateways ignore.
-	SiteSupport site.Support
 	// Pace decides when each request to a rate-limited site may be sent.
 	Pace pace.Scheduler
 	// Budgets has the Budgets and what they have spent.
@@ -87,7 +85,6 @@ func New(o Options) (e *Engine, err error) {
 		clock:   o.Clock, leading: o.Leading, cutOffSince: o.CutOffSince,
 	}
 	e.Activity.Fleet = o.Fleet
-	e.SiteSupport.Changed = func() {}
 	e.Meter = &usage.Meter{Archive: e.Archive, Fleet: o.Fleet}
 	e.Keeper = keeper.New(keeper.Options{
 		Store: o.UsageStore, Leading: o.Leading, InTerm: o.InTerm, Clock: o.Clock, Log: o.Log.WithName("usage"),
@@ -167,14 +164,13 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Gateway.Doubt = e.Health.Doubt
 	o.Gateway.Confirm = e.Health.Confirm
 	o.Gateway.Working = e.Health.Working
-	o.Gateway.SiteSupport = &e.SiteSupport
 	return server.New(o)
 }
 
 // DescribeSites implements server.Objects.
 func (e *Engine) DescribeSites(specs []*site.Spec) []v1alpha1.Site {
 	now, index := e.clock.Now(), e.Sites.Index()
-	return sitestatus.Describe(specs, index, usage.PacingBySite(e.Pace.Statuses(now), index), &e.SiteSupport, now)
+	return sitestatus.Describe(specs, index, usage.PacingBySite(e.Pace.Statuses(now), index), now)
 }
 
 // DescribeBudget implements server.Objects.

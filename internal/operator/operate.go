@@ -268,13 +268,11 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	}
 
 	a.paced = sites.NewSignal()
-	supportChanged := sites.NewSignal()
-	a.core.SiteSupport.Changed = supportChanged.Notify
 	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites,
 		Pace: &a.core.Pace, Paced: a.paced, Events: a.events, Clock: a.clock,
 		Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
-		Support: &a.core.SiteSupport, SupportChanged: supportChanged, AllowTenantTrust: a.o.inspection.allowTenantTrust,
+		AllowTenantTrust: a.o.inspection.allowTenantTrust,
 	}, &budgets.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets,
 		Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,

@@ -80,7 +80,7 @@ func checkInspection(t *testing.T, c client.Client, o objects) {
 	}
 	transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(trusted)
 
-	url, bearer := o.gatewayArg(t, "--api")+gatewayapi.SignPath+"?id=g", strings.Replace(gatewayToken(t, c, pod)[0], "GATEWAY_TOKEN=", "Bearer ", 1)
+	url, bearer := o.gatewayArg(t, "--api")+gatewayapi.SignPath+gatewayapi.Query("g"), strings.Replace(gatewayToken(t, c, pod)[0], "GATEWAY_TOKEN=", "Bearer ", 1)
 	certificates := issuer.New(issuer.Options{Sign: func(ctx context.Context, key []byte) ([][]byte, error) {
 		body, _ := json.Marshal(gatewayapi.SignRequest{PublicKey: key})
 		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))

@@ -44,7 +44,7 @@ func (w *world) awaitSite(s *v1alpha1.Site, want string) {
 // sitesForGateways returns the Sites in the snapshot that a gateway gets, as JSON.
 func sitesForGateways(t *testing.T, p *operatorProcess) string {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.url()+gatewayapi.WatchPath+"?id=sites", nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.url()+gatewayapi.WatchPath+gatewayapi.Query("sites"), nil)
 	fatal(t, err)
 	req.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(gatewayToken, "GATEWAY_TOKEN="))
 	res, err := http.DefaultClient.Do(req)
@@ -154,7 +154,7 @@ func TestSite_ShowsItsRatesAndQueueInTheStatus(t *testing.T) {
 	limit := `,"limits":[{"accepted":10,"span":1000,"pause":9000,"announced":true}]`
 	want := v1alpha1.SitePacing{SiteRateLimit: shop.Spec.RateLimit, LearnedPerExit: "52/m", Waiting: 5, WaitSeconds: 2}
 	eventually.Succeeds(t, "the pacing in the status", func() error {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, operator.url()+gatewayapi.PacePath+"?id=g", strings.NewReader(demand+limit+"}]}"))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, operator.url()+gatewayapi.PacePath+gatewayapi.Query("g"), strings.NewReader(demand+limit+"}]}"))
 		fatal(t, err)
 		limit = "" // Reporting the limit again would lower the rate further.
 		req.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(gatewayToken, "GATEWAY_TOKEN="))
@@ -170,7 +170,7 @@ func TestSite_ShowsItsRatesAndQueueInTheStatus(t *testing.T) {
 	})
 }
 
-func TestSite_APlatformIsInUseAndNamesAnOlderGateway(t *testing.T) {
+func TestSite_APlatformIsInUse(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	shops := w.addSite("shops", `{hostsWithHeader: {name: Server, contains: shop}}`)
@@ -178,7 +178,4 @@ func TestSite_APlatformIsInUseAndNamesAnOlderGateway(t *testing.T) {
 	w.awaitSite(shops, "True InUse []")
 	operator.eventually(t, "/v1/proxies", http.StatusOK)
 	w.awaitSitesForGateways(operator, `{"namespace":"ns","name":"shops","hostsWithHeader":{"name":"Server","contains":"shop"},"hosts":[]}`)
-	_, disconnect := w.watchAsGateway(operator, "older", []string{"expect", "streaming"})
-	w.awaitCondition(shops, v1alpha1.ConditionApplied, "False OlderGateway: a connected gateway ignores spec.hostsWithHeader")
-	fatal(t, disconnect())
 }

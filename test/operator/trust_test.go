@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -14,7 +13,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
@@ -31,22 +29,21 @@ func (w *world) addSigningVendor(name string, change ...func(*v1alpha1.ProxySpec
 	return ca
 }
 
-// watchAsGateway returns the snapshot for a gateway that applies the given fields of Sites. It
-// stays connected until disconnect is called.
-func (w *world) watchAsGateway(p *operatorProcess, id string, fields []string) (snapshot gatewayapi.Update, disconnect func() error) {
-	query := url.Values{"id": {id}, gatewayapi.SiteFieldParameter: fields}
-	req, err := http.NewRequestWithContext(w.Context(), http.MethodGet, p.url()+gatewayapi.WatchPath+"?"+query.Encode(), nil)
+// snapshotForGateways returns the Sites and the proxies that a gateway gets when it connects.
+func (w *world) snapshotForGateways(p *operatorProcess) gatewayapi.Update {
+	req, err := http.NewRequestWithContext(w.Context(), http.MethodGet, p.url()+gatewayapi.WatchPath+gatewayapi.Query("g"), nil)
 	fatal(w.T, err)
 	req.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(gatewayToken, "GATEWAY_TOKEN="))
 	res, err := http.DefaultClient.Do(req)
 	fatal(w.T, err)
+	defer res.Body.Close()
 
 	var used struct {
 		Sites   *gatewayapi.Sites
 		Proxies []gatewayapi.Proxy
 	}
 	fatal(w.T, json.NewDecoder(res.Body).Decode(&used))
-	return gatewayapi.Update{Sites: used.Sites, Proxies: used.Proxies}, res.Body.Close
+	return gatewayapi.Update{Sites: used.Sites, Proxies: used.Proxies}
 }
 
 // awaitCondition waits until a condition of a Site or a Proxy contains want, or is absent if want
@@ -81,7 +78,7 @@ func TestTenantTrust_HasNoEffectWithoutTheFlag(t *testing.T) {
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionApplied, "False TenantTrustNotAllowed")
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionHealthy, v1alpha1.ReasonTLSFailed)
 
-	snapshot, _ := w.watchAsGateway(operator, "current", site.NewerFields())
+	snapshot := w.snapshotForGateways(operator)
 	if hosts, ca := snapshot.Sites.All[0].UnverifiedHosts, snapshot.Proxies[0].SiteCA; hosts != nil || ca != "" {
 		t.Errorf("a gateway got the unverified hosts %v and the CA %q", hosts, ca)
 	}
@@ -100,7 +97,7 @@ func TestTenantTrust_TakesEffectWithTheFlagAndTheStatusNamesWhatDoesNot(t *testi
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionReady, "True")
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionApplied, "")
 
-	snapshot, _ := w.watchAsGateway(operator, "current", site.NewerFields())
+	snapshot := w.snapshotForGateways(operator)
 	if hosts, got := fmt.Sprint(snapshot.Sites.All[0].UnverifiedHosts), snapshot.Proxies[0].SiteCA; hosts != "[shop.co.uk 192.0.2.1]" || got != ca {
 		t.Errorf("a gateway got the unverified hosts %v and the CA %q", hosts, got)
 	}
@@ -109,10 +106,6 @@ func TestTenantTrust_TakesEffectWithTheFlagAndTheStatusNamesWhatDoesNot(t *testi
 	w.awaitCondition(w.proxy("broken"), v1alpha1.ConditionApplied, "False InvalidSiteCA")
 
 	fatal(t, w.c.Patch(t.Context(), shop, mergePatch(`{"spec":{"hosts":["shop.co.uk"]}}`)))
-	w.awaitCondition(shop, v1alpha1.ConditionApplied, "")
-	_, disconnect := w.watchAsGateway(operator, "older", nil)
-	w.awaitCondition(shop, v1alpha1.ConditionApplied, "False OlderGateway: a connected gateway ignores spec.insecureSkipVerify")
-	fatal(t, disconnect())
 	w.awaitCondition(shop, v1alpha1.ConditionApplied, "")
 	fatal(t, w.c.Delete(t.Context(), shop))
 }

@@ -60,9 +60,6 @@ type Controller struct {
 	Pace   *pace.Scheduler
 	// Paced is notified when Pace is in use. Without that, the controller has no timer.
 	Paced Signal
-	// Support knows the connected gateways, and notifies SupportChanged.
-	Support        *site.Support
-	SupportChanged Signal
 	// AllowTenantTrust lets insecureSkipVerify take effect.
 	AllowTenantTrust bool
 	Events           events.EventRecorder
@@ -179,7 +176,6 @@ func (c *Controller) keepStatus(ctx context.Context, samples *sampler, changed <
 
 		select {
 		case <-changed:
-		case <-c.SupportChanged:
 		case <-retry:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -202,7 +198,7 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconcil
 			Conditions: r.status.Conditions,
 			Omissions:  r.omissions,
 		}
-		status := sitestatus.Decide(s, index, paced, c.Support.Ignored(r.spec), c.Clock.Now())
+		status := sitestatus.Decide(s, index, paced, c.Clock.Now())
 		reconciling = reconciling || meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReconciling)
 		if equality.Semantic.DeepEqual(status, r.status) {
 			continue

@@ -1,6 +1,7 @@
 // Package gatewayapi is the private protocol between gateways and the operator. It accepts only
 // GATEWAY_TOKEN as a credential. The two sides can be of different releases during an upgrade, so
-// fields are only ever added, and unknown fields are ignored.
+// fields are only ever added, and unknown fields are ignored. Protocol says which releases can work
+// together.
 package gatewayapi
 
 import (
@@ -16,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
 )
 
-// These are the protocol's routes. Each takes the gateway's random ID as the query parameter id.
+// These are the protocol's routes. Each takes the query that Query returns.
 const (
 	Prefix = "/v1/gateway/"
 	// WatchPath streams one Update per line: a snapshot, then changes.
@@ -55,19 +56,17 @@ type Update struct {
 	Removed   []string   `json:"removed,omitempty"`
 	Cooldowns []Cooldown `json:"cooldowns,omitempty"`
 	Retired   []Retired  `json:"retired,omitempty"`
-	// Sites is set in the initial snapshot, and whenever a Site changes. An older operator never
-	// sets it.
+	// Sites is set in the initial snapshot, and whenever a Site changes.
 	Sites  *Sites      `json:"sites,omitzero"`
 	Unbans []Unban     `json:"unbans,omitempty"`
 	Spent  []SpentExit `json:"spent,omitempty"`
-	// Budgets is set in the initial snapshot, and whenever a Budget changes. An older operator
-	// never sets it.
+	// Budgets is set in the initial snapshot, and whenever a Budget changes.
 	Budgets *budget.Set `json:"budgets,omitzero"`
 	// Recent holds queries for the gateway's recent requests. The gateway sends one RecentResponse
-	// for each query, but an older gateway sends none.
+	// for each query.
 	Recent []RecentQuery `json:"recent,omitempty"`
 	// Reconnect marks the last Update of a watch stream that ends without a failure, and tells the
-	// gateway to reconnect. An older gateway reconnects too, but logs an error.
+	// gateway to reconnect.
 	Reconnect bool `json:"reconnect,omitzero"`
 }
 
@@ -93,14 +92,6 @@ type Login struct {
 	// Hosts is nil if the principal may reach every host.
 	Hosts *hostlist.List `json:"hosts,omitzero"`
 }
-
-// HostsParameter is a query parameter with which a gateway says that it enforces Login.Hosts. A
-// gateway that omits it gets no Login that has Hosts.
-const HostsParameter = "hosts"
-
-// PerRequestParameter is a query parameter with which a gateway says that it counts the price
-// Proxy.PerRequest. For a gateway that omits it, a proxy with such a price is out of service.
-const PerRequestParameter = "perRequest"
 
 // Principal is a client's name, with the filter for the proxies that it may see.
 type Principal struct {
@@ -148,7 +139,7 @@ type Proxy struct {
 	// Group names the pool or the imported source of the proxy, or else the proxy itself. It is
 	// unique within the namespace.
 	Group string `json:"group,omitzero"`
-	// ObservedCountry is the country that probes have observed, or "". An older gateway ignores it.
+	// ObservedCountry is the country that probes have observed, or "".
 	ObservedCountry string `json:"observedCountry,omitzero"`
 	// Exits are the keys, apart from ID, under which cooldowns apply to the proxy. They match
 	// Cooldown.Owner.
@@ -203,8 +194,7 @@ type LeaseRequest struct {
 	// Avoid names the proxies that have failed this connection.
 	Avoid []string `json:"avoid,omitempty"`
 	// WaitForOther lets the request wait up to Wait for another proxy even if Avoid lists proxies
-	// that have failed. Without it, and with an older operator, such a request is refused at once
-	// if no other proxy is free.
+	// that have failed. Without it, such a request is refused at once if no other proxy is free.
 	WaitForOther bool `json:"waitForOther,omitzero"`
 	// Bars are rules that exclude proxies, such as those of spent Budgets and those in the tiers that
 	// the request has given up on or must not use. The operator adds the rules of the host's Sites.
@@ -258,15 +248,14 @@ type LeaseResponse struct {
 	Exit *VendorExit `json:"exit,omitzero"`
 	// Valid is how long the lease is valid, counted from the arrival of the request.
 	Valid Millis `json:"valid,omitzero"`
-	// Target is the site that the session is for. Older operators leave it out.
+	// Target is the site that the session is for.
 	Target string `json:"target,omitzero"`
-	// Resumed says that the session already had this lease. Older operators leave it out.
+	// Resumed says that the session already had this lease.
 	Resumed bool `json:"resumed,omitzero"`
 	// MovedFrom names the proxy that the session has left, if this call has given the session
-	// another exit. Older operators leave it out.
+	// another exit.
 	MovedFrom string `json:"movedFrom,omitzero"`
-	// CountryHint is set with NothingMatches if the selector's country is the cause. Older
-	// operators leave it out.
+	// CountryHint is set with NothingMatches if the selector's country is the cause.
 	CountryHint string `json:"countryHint,omitzero"`
 }
 
@@ -291,14 +280,14 @@ type Report struct {
 	// Probe names proxies that have failed, and that the operator should therefore probe.
 	Probe []string `json:"probe,omitempty"`
 	// Doubted names proxies that have failed to reach some sites, although those sites may be down
-	// themselves. An older operator ignores this field.
+	// themselves.
 	Doubted []string `json:"doubted,omitempty"`
 	// Refusing names proxies that have refused a tunnel to a host that they had reached, with the time
-	// since then. It asks whether they have passed a later probe. An older operator ignores this field.
+	// since then. It asks whether they have passed a later probe.
 	Refusing map[string]Millis `json:"refusing,omitempty"`
 	Usage    []Usage           `json:"usage,omitempty"`
 	// FirstUsage is the sequence number of the first row of Usage. A gateway numbers its rows from
-	// 1, and repeats them until it gets a response. Older gateways leave it out.
+	// 1, and repeats them until it gets a response.
 	FirstUsage uint64 `json:"firstUsage,omitzero"`
 	Leaving    bool   `json:"leaving,omitzero"`
 	Bans       []Ban  `json:"bans,omitempty"`
@@ -364,12 +353,10 @@ type Usage struct {
 	BytesUp     int64  `json:"bytesUp,omitzero"`
 	BytesDown   int64  `json:"bytesDown,omitzero"`
 	Failures    int64  `json:"failures,omitzero"`
-	// OfProxy counts the tries and failures that are attributed to the proxy. Older gateways leave
-	// it out, and count every try in Connections and Failures instead.
-	OfProxy *Tries  `json:"ofProxy,omitzero"`
+	// OfProxy counts the tries and failures that are attributed to the proxy.
+	OfProxy Tries   `json:"ofProxy,omitzero"`
 	Results Results `json:"results,omitzero"`
-	// Group is the namespace of the proxy, a slash and its Proxy.Group. Older gateways leave it
-	// out, as they do all later fields of Usage.
+	// Group is the namespace of the proxy, a slash and its Proxy.Group.
 	Group string `json:"group,omitzero"`
 	// Cost is the cost of the bytes, and of the requests that have a price.
 	Cost money.Amount `json:"cost,omitzero"`

@@ -18,10 +18,6 @@ type SignResponse struct {
 	Chain [][]byte `json:"chain"`
 }
 
-// SiteFieldParameter is a query parameter of WatchPath. A gateway repeats it for each Site field in
-// site.NewerFields that it applies.
-const SiteFieldParameter = "siteField"
-
 // Sites is the complete list of Site resources in an Update. It replaces the list that the gateway has.
 type Sites struct {
 	All []*site.Spec `json:"all"`

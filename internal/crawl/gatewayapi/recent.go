@@ -50,8 +50,7 @@ type RecentResponse struct {
 	// Last is the sequence number of the last request that has ended in this gateway.
 	Last uint64 `json:"last,omitzero"`
 	// Unusable lists, for each of RecentQuery.Hosts, the available proxies that a request would
-	// skip now, as namespace/name. With a large fleet the last hosts are left out, and an older
-	// gateway leaves out all hosts.
+	// skip now, as namespace/name. With a large fleet the last hosts are left out.
 	Unusable map[string][]string `json:"unusable,omitempty"`
 }
 

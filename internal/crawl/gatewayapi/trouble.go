@@ -198,15 +198,14 @@ type Pause struct {
 	Exit string `json:"exit"`
 	// Principal is the principal whose request was rejected. At another gateway, the pause does not
 	// apply to other principals, because that gateway cannot test whether the pause covers them.
-	// Older gateways leave it out.
 	Principal string `json:"principal,omitzero"`
 	// RejectedFor is how long the site has been rejecting the exit, so that the gateway that tests
-	// the exit next need not count that time from zero. Older gateways and operators leave it out.
+	// the exit next need not count that time from zero.
 	RejectedFor Millis `json:"rejectedFor,omitzero"`
 	// Refused says that the site has refused the exit for so long that requests should no longer
-	// wait for it. Older gateways and operators leave it out.
+	// wait for it.
 	Refused bool `json:"refused,omitzero"`
-	// Sign describes the last rejection. Older gateways leave it out.
+	// Sign describes the last rejection.
 	Sign site.Sign `json:"sign,omitzero"`
 	// EndsPassed counts how often the site still rejected the exit after the end of a wait that it
 	// had stated.

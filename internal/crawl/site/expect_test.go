@@ -97,14 +97,6 @@ func TestDecodeWhole_NoCutStreamIsWhole(t *testing.T) {
 	}
 }
 
-func TestExpect_AnOlderGatewayIsNamed(t *testing.T) {
-	support := Support{Changed: func() {}}
-	defer support.Connect([]string{"mirror"})()
-	if got := support.Ignored(expecting.Spec); !slices.Equal(got, []string{"expect"}) {
-		t.Errorf("ignored: %v", got)
-	}
-}
-
 func FuzzExpect(f *testing.F) {
 	for _, c := range codings {
 		f.Add(c.header, c.encode([]byte("a <footer>")))

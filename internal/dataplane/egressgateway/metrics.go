@@ -157,14 +157,13 @@ func (m *metrics) observe(f *message.Failure) {
 }
 
 // server serves the metrics and the health endpoints.
-func (m *metrics) server(ready func() bool) *http.Server {
+func (m *metrics) server(checkReady func() error) *http.Server {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if !ready() {
-			http.Error(w, "the gateway is stopping or has no current information from the operator",
-				http.StatusServiceUnavailable)
+		if err := checkReady(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		_, _ = w.Write([]byte("ok\n"))

@@ -2,6 +2,7 @@
 package egressgateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -113,7 +114,7 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 		return err
 	}
 
-	status := m.server(func() bool { return !p.stopping.Load() && p.gateway.Ready() })
+	status := m.server(p.checkReady)
 	ctx, cancel := context.WithCancel(context.Background())
 	err = errors.Join(p.serveClients(ctx), p.serveTLS(ctx),
 		p.serve(ctx, "metrics-listen", p.o.metricsListen, status.Serve))
@@ -131,6 +132,17 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 	_ = status.Close()
 	p.running.Wait()
 	return err
+}
+
+// checkReady returns why the gateway should get no new clients, or nil.
+func (p *process) checkReady() error {
+	switch {
+	case p.stopping.Load():
+		return errors.New("the gateway is stopping")
+	case !p.gateway.Ready():
+		return errors.New(cmp.Or(p.gateway.Mismatch(), "the gateway has no current information from the operator"))
+	}
+	return nil
 }
 
 func (p *process) serveClients(ctx context.Context) error {

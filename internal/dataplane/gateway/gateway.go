@@ -53,11 +53,11 @@
 //
 //   - the rule above SiteSpec, which forbids other fields beside hostsWithHeader;
 //   - site.Spec, and the conversions siteobject.Spec and siteobject.Object;
-//   - newerFields in site/fields.go, so that the status names a gateway that ignores the field;
 //   - the flag in cli/cmd/site/create.go, and overlay in from.go beside it;
 //   - cli/advice/sites.go, if the field needs inspection.
 //
 // A field that switches a feature on or off also belongs in the state column in cli/cmd/site/get.go.
+// An older gateway ignores the field, so see whether gatewayapi.LowestGateway must be raised.
 // make generate updates the CRD, its copy in the chart, the deep copy and the reference pages.
 //
 // # Guarantees
@@ -424,6 +424,10 @@ func (g *Gateway) answer(q gatewayapi.RecentQuery) *gatewayapi.RecentResponse {
 // Ready reports whether the gateway's copy of the operator's state is recent enough to serve
 // clients.
 func (g *Gateway) Ready() bool { return g.exits.Ready() }
+
+// Mismatch says which side to upgrade if the gateway and its operator cannot work together.
+// Otherwise it returns "".
+func (g *Gateway) Mismatch() string { return g.operator.Mismatch() }
 
 // Shared reports whether the gateway serves more than one principal.
 func (g *Gateway) Shared() bool { return g.exits.Shared() }

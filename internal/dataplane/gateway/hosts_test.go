@@ -4,13 +4,8 @@ import (
 	"bufio"
 	"crypto/tls"
 	"fmt"
-	"io"
-	"log"
 	"maps"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -18,10 +13,8 @@ import (
 
 	"golang.org/x/net/proxy"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -190,27 +183,4 @@ func TestHosts_RobotsTxtIsNotFollowedToAnotherHost(t *testing.T) {
 	w.setSite(site.Spec{Robots: "bot"})
 	w.startInspector().crawler("").get("/")
 	w.want("requests for the file and for its new place", fmt.Sprint(w.count("/robots.txt"), w.count("/rules")), "1 0")
-}
-
-func TestHosts_AnOlderGatewayIsGivenNoSuchPrincipal(t *testing.T) {
-	r := newRig(t)
-	r.addProxy("a")
-	front := httptest.NewServer(&httputil.ReverseProxy{ErrorLog: log.New(io.Discard, "", 0),
-		Rewrite: func(p *httputil.ProxyRequest) {
-			p.SetURL(&url.URL{Scheme: "http", Host: r.api})
-			query := p.Out.URL.Query()
-			query.Del(gatewayapi.HostsParameter)
-			p.Out.URL.RawQuery = query.Encode()
-		}})
-	t.Cleanup(front.Close)
-
-	g := r.startGateway(func(o *gateway.Options) { o.API = front.URL })
-	administrator := g.credentials("")
-	r.client, r.access = r.login(teamToken)
-	earlier := g.connect("shop.test", "")
-	r.want("before", earlier.proxy, "a")
-	r.limitTeam("shop.test", "")
-	r.want("its open tunnel is closed", fmt.Sprint(earlier.closed()), "true")
-	r.want("a new one", g.connect("shop.test", "").Status, "403 invalid_credentials")
-	r.want("another principal", g.send("CONNECT news.test:443", administrator).proxy, "a")
 }

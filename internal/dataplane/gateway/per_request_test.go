@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -220,31 +218,4 @@ func TestPerRequest_ANewPriceClosesOpenTunnels(t *testing.T) {
 	if !open.closed() {
 		t.Error("the tunnel has stayed open")
 	}
-}
-
-func TestPerRequest_AnOlderGatewayGetsNeitherTheProxyNorALease(t *testing.T) {
-	r := newRig(t)
-	r.addProxy("a", pricedPerRequest)
-	call := func(method, path, body string, into any) {
-		req, _ := http.NewRequestWithContext(t.Context(), method,
-			"http://"+r.api+path+"?id=older&hosts=true", strings.NewReader(body))
-		req.Header = http.Header{"Authorization": {"Bearer " + gatewayToken}, "Content-Type": {"application/json"}}
-		resp, err := http.DefaultClient.Do(req)
-		r.must(err)
-		defer resp.Body.Close()
-		r.must(json.NewDecoder(resp.Body).Decode(into))
-	}
-
-	var snapshot struct{ Proxies []gatewayapi.Proxy }
-	g := r.startGateway()
-	r.want("a current gateway's proxy", g.send("GET http://shop.test/", g.credentials("")).proxy, "a")
-	call(http.MethodGet, gatewayapi.WatchPath, "", &snapshot)
-	if p := snapshot.Proxies[0]; p.Available || p.Serving || p.Upstream.Host != "" {
-		t.Errorf("an older gateway is told %+v", p)
-	}
-
-	var granted gatewayapi.LeaseResponse
-	call(http.MethodPost, gatewayapi.LeasePath,
-		`{"principal":{"name":"default"},"host":"shop.test","ttl":60000}`, &granted)
-	r.want("its lease", string(granted.Refusal), string(gatewayapi.NothingMatches))
 }

@@ -88,9 +88,7 @@ func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal
 	defer leave()
 
 	byHost := map[string][]string{}
-	// An older gateway ignores Hosts and responds with recent requests, so Limit restricts that
-	// response to one request.
-	query := gatewayapi.RecentQuery{Principal: principal.observed(), Hosts: hosts, Limit: 1}
+	query := gatewayapi.RecentQuery{Principal: principal.observed(), Hosts: hosts}
 	s.recent.ask(ctx, query, recentCursor{}, func(reply *recentReply) {
 		for host, names := range reply.Unusable {
 			byHost[host] = slices.Compact(slices.Sorted(slices.Values(append(byHost[host], names...))))

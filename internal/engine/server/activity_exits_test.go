@@ -26,9 +26,9 @@ func TestActivity_ExitsAreWhatEveryGatewayWouldPick(t *testing.T) {
 		}
 	}
 
-	f.scriptedGateway(t, "old", having())
+	f.scriptedGateway(t, "busy", having())
 	if got := exitsOf("a", client.ActivityQuery{Exits: true}); len(got) != 1 || got[0] != nil {
-		t.Errorf("with an older gateway, the exits are %v", got)
+		t.Errorf("if no gateway has examined the host, the exits are %v", got)
 	}
 
 	f.scriptedGateway(t, "g", passingOver("ns/near", "ns/gone"))

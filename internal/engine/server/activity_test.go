@@ -64,17 +64,17 @@ func TestActivity_SumsUpWhatGatewaysReport(t *testing.T) {
 			Connections: 30, Latency: 2000, BytesDown: 7,
 			Results:          gatewayapi.Results{OK: 28, Banned: 2, Tries: 50, BlockedTries: 22},
 			RateLimitedTries: 6, Rule: "rules[0]",
-			OfProxy: &gatewayapi.Tries{Connections: 33, Failures: 3},
+			OfProxy: gatewayapi.Tries{Connections: 33, Failures: 3},
 		},
 		gatewayapi.Usage{
 			Proxy: "ns/acme", Group: "ns/proxy/acme", Principal: "b", Target: "shop.example",
 			Connections: 10, Latency: 2000, Cost: money.Unit / 100,
-			Results: gatewayapi.Results{OK: 10, Tries: 10},
+			Results: gatewayapi.Results{OK: 10, Tries: 10}, OfProxy: gatewayapi.Tries{Connections: 10},
 		},
 		gatewayapi.Usage{
-			Principal: "a", Target: "shop.example", Connections: 5, Failures: 5, OfProxy: &gatewayapi.Tries{},
+			Principal: "a", Target: "shop.example", Connections: 5, Failures: 5,
 		},
-		gatewayapi.Usage{Proxy: "ns/a", Principal: "a", Target: "news.example", Connections: 10}, // from an older gateway
+		gatewayapi.Usage{Proxy: "ns/a", Group: "ns/pool/own", Principal: "a", Target: "news.example", Connections: 10},
 	)
 	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns",
 		`{"proxy":"ns/a","result":"banned","target":"shop.example"}`)
@@ -222,6 +222,7 @@ func TestActivity_ABroadCrawlLeavesRoomForOthers(t *testing.T) {
 		one := usage.Recent{Figures: usage.Figures{Totals: usage.Totals{Connections: 1}}}
 		f.server.o.Activity.Add(&usage.Traffic{
 			Principal: principal, Host: host, Proxy: proxy, Group: proxy, Recent: one,
+			OfProxy: gatewayapi.Tries{Connections: 1},
 		})
 	}
 
@@ -278,8 +279,9 @@ func TestActivity_OfTenThousandSites(t *testing.T) {
 		for i := range sites {
 			n := int64(1 + i%97)
 			f.server.gateways.countActivity(&gatewayapi.Usage{
-				Proxy: fmt.Sprint("ns/own-", (i+step)%exits), Principal: "a", Target: host(i),
-			}, "ns/pool/own",
+				Proxy: fmt.Sprint("ns/own-", (i+step)%exits), Group: "ns/pool/own", Principal: "a", Target: host(i),
+				OfProxy: gatewayapi.Tries{Connections: n},
+			},
 				usage.Figures{
 					Totals: usage.Totals{
 						Connections: n, Results: usage.Results{OK: n, Tries: n + 1, BlockedTries: 1},

@@ -47,6 +47,8 @@ type fixture struct {
 	client   *http.Client
 	logs     *logBuffer
 	metrics  *recorder
+	// usageRows counts the rows of usage that asNamedGateway has numbered.
+	usageRows uint64
 	// stop ends the server, wait returns what Start returned.
 	stop context.CancelFunc
 	wait func() error

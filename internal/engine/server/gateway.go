@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
 )
 
@@ -47,8 +47,6 @@ type GatewayOptions struct {
 	// Working is called for a proxy through which a site has just sent data, according to a gateway
 	// or to the holder of a lease. It must not block, and can be nil.
 	Working func(types.NamespacedName)
-	// SiteSupport is told which fields of Sites each connected gateway applies. It can be nil.
-	SiteSupport *site.Support
 }
 
 func (o *GatewayOptions) check(apiToken string) error {
@@ -103,9 +101,10 @@ type gatewayProtocol struct {
 	// routes is indexed by method and path.
 	routes map[string]gatewayHandler
 
-	receipts usageReceipts
-	pauses   pauseTable
-	relays   relays
+	mismatches mismatchLog
+	receipts   usageReceipts
+	pauses     pauseTable
+	relays     relays
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
 	// The fields findings, presence and recent are shared with the public API. It reads the first
@@ -120,6 +119,7 @@ type gatewayHandler func(x *exchange, r *http.Request, gateway string)
 
 func newGatewayProtocol(o *Options, auth *authenticator) *gatewayProtocol {
 	g := &gatewayProtocol{o: o, auth: auth, findings: &findingTable{}, recent: newRecentQueries()}
+	g.mismatches.o = o
 	g.presence = newGatewayPresence(o)
 	g.routes = map[string]gatewayHandler{
 		"GET " + gatewayapi.WatchPath:   g.watch,
@@ -132,27 +132,44 @@ func newGatewayProtocol(o *Options, auth *authenticator) *gatewayProtocol {
 	return g
 }
 
-// serve authenticates a request below gatewayapi.Prefix and passes it to its route.
+// serve authenticates a request below gatewayapi.Prefix, and responds to it.
 func (g *gatewayProtocol) serve(x *exchange, r *http.Request) {
 	x.began = g.o.Clock.Now()
 	got, presented := bearerHash(r.Header.Values("Authorization"))
-	route, id := g.routes[r.Method+" "+r.URL.Path], r.URL.Query().Get("id")
 	switch {
 	case !g.o.servesGateways():
 		x.Header().Set("Connection", "close")
 		x.fail(noGateway())
 	case !presented || !g.o.Gateway.accepts(got):
 		x.unauthorized(presented)
+	default:
+		g.serveAuthenticated(x, r)
+	}
+}
+
+// serveAuthenticated passes a request to its route, if this replica can serve the gateway. It
+// compares the protocol numbers first, because a newer gateway may call a route that is unknown here.
+func (g *gatewayProtocol) serveAuthenticated(x *exchange, r *http.Request) {
+	x.Header().Set(gatewayapi.ProtocolHeader, strconv.Itoa(gatewayapi.Protocol))
+	caller, err := gatewayapi.ParseCaller(r.URL.Query())
+	if err != nil {
+		x.fail(invalid("%v", err))
+		return
+	}
+
+	route, mismatch := g.routes[r.Method+" "+r.URL.Path], protocolMismatch(caller)
+	switch {
+	case mismatch != nil:
+		g.mismatches.warn(r.RemoteAddr, mismatch)
+		x.fail(mismatch)
 	case route == nil:
 		x.fail(notFound("the API has no such path"))
-	case !gatewayapi.ValidSession(id):
-		x.fail(invalid("id must be 1 to 64 URL-safe characters"))
 	case !g.o.Leading():
 		g.presence.recordRefusal()
 		x.fail(notLeader())
 	default:
 		connlimit.Of(r).Prove()
-		route(x, r, id)
+		route(x, r, caller.ID)
 	}
 }
 

@@ -20,14 +20,9 @@ func gatewayPassword(gatewayToken string, tokenHash [sha256.Size]byte) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// logins returns what gateways need to check the password of each token, in a fixed order. If the
-// gateway does not enforce host limits, the principals with such a limit are left out.
-func (g *gatewayProtocol) logins(enforcesHosts bool) (logins []gatewayapi.Login) {
+// logins returns what gateways need to check the password of each token, in a fixed order.
+func (g *gatewayProtocol) logins() (logins []gatewayapi.Login) {
 	add := func(hash [sha256.Size]byte, p Principal) {
-		if p.Hosts != nil && !enforcesHosts {
-			return
-		}
-
 		for _, gatewayToken := range g.o.Gateway.tokens() {
 			logins = append(logins, gatewayapi.Login{
 				Digest: sha256.Sum256([]byte(gatewayPassword(gatewayToken, hash))),

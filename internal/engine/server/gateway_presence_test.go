@@ -76,7 +76,7 @@ func TestStatus_ANewLeaderWaitsForAnAdvertisedGateway(t *testing.T) {
 	f.wantGateways(t, "when no gateway has come", &client.GatewayStatus{Missing: true})
 
 	leading.Store(false)
-	refused := httptest.NewRequest(http.MethodGet, gatewayapi.WatchPath+"?id=g", nil)
+	refused := httptest.NewRequest(http.MethodGet, gatewayapi.WatchPath+gatewayapi.Query("g"), nil)
 	refused.Header.Set("Authorization", "Bearer "+gatewayToken)
 	f.server.ServeHTTP(httptest.NewRecorder(), refused)
 	leading.Store(true)

@@ -27,8 +27,8 @@ type usageReceipt struct {
 // uncounted returns the usage rows of r that no earlier call has returned. Reports can arrive in
 // any order.
 func (u *usageReceipts) uncounted(gateway string, r *gatewayapi.Report, now time.Time) []gatewayapi.Usage {
-	if r.FirstUsage == 0 || len(r.Usage) == 0 {
-		return r.Usage
+	if len(r.Usage) == 0 {
+		return nil
 	}
 
 	u.mu.Lock()

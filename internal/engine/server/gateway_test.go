@@ -28,7 +28,8 @@ func member(pool, exit string) func(*fleet.Proxy) {
 	return func(p *fleet.Proxy) { p.Pool, p.ExitAddress = pool, exit }
 }
 
-// asGateway sends a message of the gateways' protocol, and returns a decoder for the response.
+// asGateway sends a message of the gateways' protocol, and returns a decoder for the response. It
+// numbers the rows of usage in a report that has no numbers.
 func (f *fixture) asGateway(t *testing.T, method, path string, message any) *jsontext.Decoder {
 	t.Helper()
 	return f.asNamedGateway(t, "g", method, path, message)
@@ -36,12 +37,18 @@ func (f *fixture) asGateway(t *testing.T, method, path string, message any) *jso
 
 func (f *fixture) asNamedGateway(t *testing.T, id, method, path string, message any) *jsontext.Decoder {
 	t.Helper()
+	if report, ok := message.(gatewayapi.Report); ok && report.FirstUsage == 0 {
+		report.FirstUsage = 1 + f.usageRows
+		f.usageRows += uint64(len(report.Usage))
+		message = report
+	}
+
 	var body bytes.Buffer
 	if message != nil {
 		json.MarshalWrite(&body, message)
 	}
 
-	req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+f.addr+path+"?id="+id, &body)
+	req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+f.addr+path+gatewayapi.Query(id), &body)
 	req.Header.Set("Authorization", "Bearer "+gatewayToken)
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil || resp.StatusCode != http.StatusOK {
@@ -156,8 +163,6 @@ func TestReport_EachNumberedRowOfUsageCountsOnce(t *testing.T) {
 		{"a report that has been overtaken", 7, []int64{1, 10}, "111"},
 		{"the longer report again", 7, []int64{1, 10, 100}, "111"},
 		{"the next row", 10, []int64{1000}, "1111"},
-		{"an older gateway, which has no numbers", 0, []int64{1}, "1112"},
-		{"its next report", 0, []int64{1}, "1113"},
 	} {
 		report := gatewayapi.Report{FirstUsage: step.first}
 		for _, n := range step.connections {

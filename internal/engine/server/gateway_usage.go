@@ -16,28 +16,20 @@ func (g *gatewayProtocol) countUsage(u *gatewayapi.Usage) {
 		Failures: u.Failures, Results: usage.Results(u.Results), Refused: u.Refused,
 	}
 	tries := requests
-	if u.OfProxy != nil {
-		tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
-	}
-
+	tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
 	g.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
-	group := u.Group
-	if group == "" && u.Proxy != "" { // an older gateway does not report the group
-		key, _ := parseObjectKey(u.Proxy)
-		group = usage.GroupOf(g.o.Fleet.Get(key))
-	}
 
 	figures := usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost, Cache: u.Cache}
-	g.o.Archive.Add(u.Principal, u.Target, group, figures)
-	g.countActivity(u, group, figures)
+	g.o.Archive.Add(u.Principal, u.Target, u.Group, figures)
+	g.countActivity(u, figures)
 }
 
 // countActivity adds one row of usage from a gateway's report, which has the given figures, to the
 // recent activity.
-func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, group string, f usage.Figures) {
+func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, f usage.Figures) {
 	namespace, name, _ := strings.Cut(u.Proxy, "/")
 	g.o.Activity.Add(&usage.Traffic{
-		Principal: u.Principal, Host: u.Target, Proxy: u.Proxy, Group: group, OfProxy: u.OfProxy,
+		Principal: u.Principal, Host: u.Target, Proxy: u.Proxy, Group: u.Group, OfProxy: u.OfProxy,
 		Through: g.o.Fleet.Get(types.NamespacedName{Namespace: namespace, Name: name}),
 		Recent: usage.Recent{
 			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,

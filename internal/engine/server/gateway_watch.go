@@ -12,7 +12,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
@@ -41,9 +40,6 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 	g.watchers.Add(1)
 	defer g.watchers.Add(-1)
 
-	disconnect := g.o.Gateway.SiteSupport.Connect(r.URL.Query()[gatewayapi.SiteFieldParameter])
-	defer disconnect()
-
 	queries := g.recent.subscribe(gateway)
 	defer g.recent.unsubscribe(gateway, queries)
 
@@ -57,23 +53,18 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 	var sent *gatewayapi.Settings
 	var sentSites *site.Index
 	var sentBudgets *budget.Set
-	enforcesHosts := r.URL.Query().Has(gatewayapi.HostsParameter)
-	countsRequests := r.URL.Query().Has(gatewayapi.PerRequestParameter)
 	var tokensChanged <-chan struct{}
 	var asked []gatewayapi.RecentQuery
 	began := g.o.Clock.Now()
 
 	for beat := true; g.o.Leading(); {
 		update := g.update(feed.Take())
-		if !countsRequests {
-			withholdPerRequest(update.Proxies)
-		}
 		update.Recent = asked
 		asked = nil
 		if beat {
 			tokensChanged = g.auth.changed()
 			settings := &gatewayapi.Settings{
-				Logins:        g.logins(enforcesHosts),
+				Logins:        g.logins(),
 				ExternalAllow: g.o.Gateway.ExternalAllow,
 				MaxTTL:        gatewayapi.MillisOf(g.o.MaxTTL),
 			}
@@ -169,18 +160,6 @@ func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
 		u.Spent = append(u.Spent, spent)
 	}
 	return u
-}
-
-// withholdPerRequest marks the proxies that have a price per request as unavailable, in an update
-// for a gateway that does not count that price.
-func withholdPerRequest(proxies []gatewayapi.Proxy) {
-	for i := range proxies {
-		if p := &proxies[i]; p.PerRequest > 0 {
-			p.Available = false
-			p.Serving = false
-			p.Upstream = proxyspec.Proxy{}
-		}
-	}
 }
 
 func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {

@@ -78,7 +78,7 @@ func signBody(t *testing.T) string {
 
 func signRequest(t *testing.T, base, token, body string) *http.Request {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
-		base+gatewayapi.SignPath+"?id=g", strings.NewReader(body))
+		base+gatewayapi.SignPath+gatewayapi.Query("g"), strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestWatch_AnnouncesAChangeOfCA(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+f.addr+gatewayapi.WatchPath+"?id=g", nil)
+	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+f.addr+gatewayapi.WatchPath+gatewayapi.Query("g"), nil)
 	r.Header.Set("Authorization", "Bearer "+signingToken)
 	response, err := (&http.Transport{}).RoundTrip(r)
 	if err != nil {

@@ -185,7 +185,7 @@ func TestPace_RejectsBadMessagesAndSurvivesAbsurdValues(t *testing.T) {
 
 	post := func(token, body string) int {
 		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
-			"http://"+f.addr+gatewayapi.PacePath+"?id=g", strings.NewReader(body))
+			"http://"+f.addr+gatewayapi.PacePath+gatewayapi.Query("g"), strings.NewReader(body))
 		req.Header.Set("Authorization", "Bearer "+token)
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 		if err != nil {

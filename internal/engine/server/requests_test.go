@@ -22,7 +22,7 @@ func (f *fixture) scriptedGateway(
 	t.Helper()
 	send := func(method, path, body string) (*http.Response, error) {
 		req, _ := http.NewRequestWithContext(t.Context(), method,
-			"http://"+f.addr+path+"?id="+id, strings.NewReader(body))
+			"http://"+f.addr+path+gatewayapi.Query(id), strings.NewReader(body))
 		req.Header.Set("Authorization", "Bearer "+gatewayToken)
 		return (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	}

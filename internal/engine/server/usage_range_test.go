@@ -25,7 +25,7 @@ func TestUsageRange_ReturnsWhatGatewaysReport(t *testing.T) {
 			Proxy: "ns/b", Principal: "b", Target: "shop.example",
 			Group: "ns/source/acme", Connections: 2, Cost: money.Unit / 8, Latency: 70,
 		},
-		{Proxy: "ns/a", Principal: "a", Target: "shop.example", Connections: 1}, // from an older gateway
+		{Proxy: "ns/a", Group: "ns/pool/own", Principal: "a", Target: "shop.example", Connections: 1},
 	}})
 
 	f.clock.Step(2 * time.Hour)

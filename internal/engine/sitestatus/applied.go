@@ -30,16 +30,6 @@ func UnverifiedHosts(s *v1alpha1.Site, allowed bool) ([]string, []Omission) {
 	return hosts, nil
 }
 
-func ignoredByGateways(fields []string) (omissions []Omission) {
-	for _, name := range fields {
-		omissions = append(omissions, Omission{
-			v1alpha1.SiteReasonOlderGateway,
-			"a connected gateway ignores spec." + name + " until it is upgraded",
-		})
-	}
-	return omissions
-}
-
 // notApplied returns the condition Applied=False for a Site whose spec has parts without effect
 // (omissions). The condition has the reason of the first omission and the messages of all of them.
 func notApplied(omissions []Omission) metav1.Condition {

@@ -26,11 +26,8 @@ type Site struct {
 	Omissions []Omission
 }
 
-// Decide returns the status that s should have. index must contain s. ignored lists the fields of s
-// that a connected gateway ignores.
-func Decide(
-	s Site, index *site.Index, paced map[types.NamespacedName]usage.Pacing, ignored []string, now time.Time,
-) v1alpha1.SiteStatus {
+// Decide returns the status that s should have. index must contain s.
+func Decide(s Site, index *site.Index, paced map[types.NamespacedName]usage.Pacing, now time.Time) v1alpha1.SiteStatus {
 	status := v1alpha1.SiteStatus{ObservedGeneration: s.Generation, Conditions: slices.Clone(s.Conditions)}
 	if p, found := paced[types.NamespacedName{Namespace: s.Spec.Namespace, Name: s.Spec.Name}]; found {
 		status.Pacing = pacingOf(s.Spec.RateLimit, p)
@@ -65,8 +62,8 @@ func Decide(
 	}
 
 	meta.SetStatusCondition(&status.Conditions, ready)
-	if omissions := slices.Concat(s.Omissions, ignoredByGateways(ignored)); len(omissions) > 0 {
-		applied := notApplied(omissions)
+	if len(s.Omissions) > 0 {
+		applied := notApplied(s.Omissions)
 		applied.ObservedGeneration = s.Generation
 		applied.LastTransitionTime = metav1.NewTime(now)
 		meta.SetStatusCondition(&status.Conditions, applied)

@@ -29,13 +29,12 @@ func Describe(
 	specs []*site.Spec,
 	index *site.Index,
 	paced map[types.NamespacedName]usage.Pacing,
-	support *site.Support,
 	now time.Time,
 ) []v1alpha1.Site {
 	all := make([]v1alpha1.Site, len(specs))
 	for i, spec := range specs {
 		all[i] = siteobject.Object(spec)
-		all[i].Status = Decide(Site{Spec: spec}, index, paced, support.Ignored(spec), now)
+		all[i].Status = Decide(Site{Spec: spec}, index, paced, now)
 	}
 	return all
 }

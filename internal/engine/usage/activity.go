@@ -152,10 +152,10 @@ type Traffic struct {
 	// Through is the proxy that carried the traffic. It is nil if that proxy is not in the fleet.
 	Through *fleet.Proxy
 	Recent
-	// OfProxy, if set, holds the connections and failures that are attributed to the proxy. When
+	// OfProxy holds the connections and failures that are attributed to the proxy. When
 	// traffic is grouped by exit, they replace the connections and failures in Recent, which are
 	// those of the client's requests.
-	OfProxy *gatewayapi.Tries
+	OfProxy gatewayapi.Tries
 }
 
 // NewActivity returns an empty Activity.
@@ -180,10 +180,8 @@ func (a *Activity) Add(t *Traffic) {
 		exit.group = c.group
 		exit.proxy = nameOrOther(t.Proxy)
 		c.used.first = exit.proxy
-		if t.OfProxy != nil {
-			exit.Connections = t.OfProxy.Connections
-			exit.Failures = t.OfProxy.Failures
-		}
+		exit.Connections = t.OfProxy.Connections
+		exit.Failures = t.OfProxy.Failures
 	}
 
 	a.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -14,13 +15,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
+// usageRows counts the rows of usage that asGateway has numbered, in all tests.
+var usageRows atomic.Uint64
+
 // asGateway calls the API as a gateway does. The browser test uses a real one.
 func (x *rig) asGateway(method, path string, body any) (*http.Response, error) {
+	if report, ok := body.(gatewayapi.Report); ok {
+		rows := uint64(len(report.Usage))
+		report.FirstUsage = 1 + usageRows.Add(rows) - rows
+		body = report
+	}
+
 	var encoded bytes.Buffer
 	if body != nil {
 		json.MarshalWrite(&encoded, body)
 	}
-	r, _ := http.NewRequestWithContext(x.Context(), method, x.apiURL+path+"?id=gateway", &encoded)
+	r, _ := http.NewRequestWithContext(x.Context(), method, x.apiURL+path+gatewayapi.Query("gateway"), &encoded)
 	r.Header.Set("Authorization", "Bearer "+gatewayToken)
 	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
 }

@@ -35,9 +35,11 @@ func (x *rig) putTiers() {
 		Target: "shop.example", Connections: 100, BytesDown: 205e6,
 		Cost: money.Unit * 82 / 100, Latency: 145_000, FetchTime: 25_000,
 		Results: gatewayapi.Results{OK: 80, Banned: 15, RateLimited: 5, Tries: 150, BlockedTries: 60},
+		OfProxy: gatewayapi.Tries{Connections: 100},
 	}, gatewayapi.Usage{
 		Proxy: "crawl/own-1", Group: "crawl/pool/own", Principal: "reader",
 		Target: "news.example", Connections: 40, Failures: 10, BytesDown: 1000,
+		OfProxy: gatewayapi.Tries{Connections: 40, Failures: 10},
 	})
 
 	x.block(lease.Block{

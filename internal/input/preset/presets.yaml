@@ -35,7 +35,6 @@
       - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "10062"}}}
       - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "30030"}}}
       # The policies with 402 are about a method (policy_20130) or a path in robots.txt (policy_20140).
-      # Older gateways skip these rules, and apply the later ones for the same statuses.
       - {meaning: RequestRefused, match: {status: [402], header: {name: x-brd-err-code, contains: policy}}}
       - {meaning: RequestRefused, match: {status: [402], header: {name: Proxy-Status, contains: policy}}}
       - {meaning: SiteProhibited, match: {status: [402, 403], header: {name: x-brd-err-code, contains: policy}}}

@@ -87,7 +87,6 @@ func (u *Usage) rowLocked(key Key) *gatewayapi.Usage {
 			Group:     key.Group,
 			Principal: key.Principal,
 			Target:    key.Target,
-			OfProxy:   &gatewayapi.Tries{},
 		}
 		u.rows[key] = row
 		counts.Add(key.Principal, 1)

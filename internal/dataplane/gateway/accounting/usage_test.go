@@ -225,9 +225,9 @@ func TestUsage_CountsEachEventInItsOwnColumns(t *testing.T) {
 			c.add(u)
 			got, want := fill(u).Usage[0], c.want
 			want.Proxy, want.Group, want.Principal, want.Target = shop.Proxy, shop.Group, shop.Principal, shop.Target
-			want.OfProxy = &c.ofProxy
+			want.OfProxy = c.ofProxy
 			if !reflect.DeepEqual(got, want) {
-				t.Errorf("got %+v with %+v\nwant %+v with %+v", got, got.OfProxy, want, want.OfProxy)
+				t.Errorf("got %+v\nwant %+v", got, want)
 			}
 		})
 	}

@@ -332,7 +332,7 @@ func TestPeers_AGatewayGoesOnWithTheTestsOfAnotherInTheSameCrawl(t *testing.T) {
 		"another principal": {
 			func(_ *story, p *blocks.SharedPause) { p.Principal = "other" }, blocks.Availability{},
 		},
-		"an older gateway states no sign": {
+		"the pause states no sign": {
 			func(_ *story, p *blocks.SharedPause) { p.Sign = site.Sign{} }, blocks.Availability{},
 		},
 		"the exit has worked here since": {

@@ -46,8 +46,8 @@ func (f Fee) Reserve() {
 	t.fee.reserved.Store(true)
 	t.fee.open = &reservation
 	if !t.spec.Rotating.HasFreeErrors() {
-		// No response can make the request free, and an older operator would overlook a price that
-		// is only reserved, so charge it at once.
+		// No response can make the request free, so charge it at once. A price that is only reserved
+		// does not count towards ending a run whose Budget is spent.
 		reservation.Charge()
 	}
 }

@@ -8,12 +8,11 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -21,7 +20,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 const (
@@ -64,8 +62,10 @@ type Client struct {
 	control *http.Client
 	calls   *callLog
 	waiting waitingCalls
-	clock   clock.Clock
-	log     logr.Logger
+	// mismatch is the error of the last watch if that was a mismatchError, and otherwise nil.
+	mismatch atomic.Pointer[mismatchError]
+	clock    clock.Clock
+	log      logr.Logger
 }
 
 // New returns a Client that identifies its gateway to the operator by a new random ID.
@@ -81,14 +81,8 @@ func New(o Options) *Client {
 		}
 	}
 
-	query := url.Values{
-		"id":                          {rand.Text()},
-		gatewayapi.SiteFieldParameter: site.NewerFields(),
-		gatewayapi.HostsParameter:     {"true"},
-	}
-	query.Set(gatewayapi.PerRequestParameter, "true")
 	return &Client{
-		url: strings.TrimSuffix(o.API, "/"), query: "?" + query.Encode(),
+		url: strings.TrimSuffix(o.API, "/"), query: gatewayapi.Query(rand.Text()),
 		authorization: "Bearer " + o.Token, leases: client(MaxQueued + 64), control: client(4),
 		calls: newCallLog(o.Clock, o.Log), clock: o.Clock, log: o.Log,
 	}
@@ -98,14 +92,23 @@ func New(o Options) *Client {
 // kind.
 func (c *Client) FailedCalls() map[string]int64 { return c.calls.failures() }
 
+// Mismatch returns a message that says which side to upgrade, if Follow cannot connect because of
+// the protocol numbers. Otherwise it returns "".
+func (c *Client) Mismatch() string {
+	if err := c.mismatch.Load(); err != nil {
+		return err.message
+	}
+	return ""
+}
+
 // Close closes the idle connections. The client stays usable.
 func (c *Client) Close() {
 	c.leases.CloseIdleConnections()
 	c.control.CloseIdleConnections()
 }
 
-// do sends one request to the operator, and returns the body of the response if its status is 200.
-func (c *Client) do(ctx context.Context, client *http.Client, method, path string, body []byte) (io.ReadCloser, error) {
+// send sends one request to the operator.
+func (c *Client) send(ctx context.Context, client *http.Client, method, path string, body []byte) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.url+path+c.query, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -116,20 +119,21 @@ func (c *Client) do(ctx context.Context, client *http.Client, method, path strin
 	if err != nil {
 		return nil, errors.Unwrap(err) // Unwrapping removes the URL from the message.
 	}
-	if resp.StatusCode == http.StatusOK {
-		return resp.Body, nil
-	}
-	defer func() { _ = resp.Body.Close() }()
+	return resp, nil
+}
 
-	if resp.StatusCode == http.StatusUnauthorized {
-		return nil, errors.New("the operator rejected GATEWAY_TOKEN; it must be the same for both, and the operator must support gateways")
+// do calls a route of the protocol, and returns the body of a response that checkResponse accepts.
+func (c *Client) do(ctx context.Context, client *http.Client, method, path string, body []byte) (io.ReadCloser, error) {
+	resp, err := c.send(ctx, client, method, path, body)
+	if err != nil {
+		return nil, err
 	}
 
-	var problem struct {
-		Message string `json:"message"`
+	if err := checkResponse(resp); err != nil {
+		_ = resp.Body.Close()
+		return nil, err
 	}
-	_ = json.UnmarshalRead(io.LimitReader(resp.Body, 1024), &problem)
-	return nil, fmt.Errorf("the operator responded with status %d: %s", resp.StatusCode, problem.Message)
+	return resp.Body, nil
 }
 
 func (c *Client) post(

@@ -47,20 +47,22 @@ func (c *Client) pingUntilResponse(ctx context.Context) error {
 			return ctx.Err()
 		case <-ticker.C:
 		}
-		if c.ping(ctx) == nil {
+		if c.ping(ctx) {
 			return nil
 		}
 	}
 }
 
-func (c *Client) ping(ctx context.Context) error {
+// ping reports whether an operator responds in time.
+func (c *Client) ping(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pingInterval)
 	defer cancel()
 	// The ping uses c.leases, because calls to the unresponsive leader may occupy all of the few
 	// connections of c.control.
-	body, err := c.do(ctx, c.leases, http.MethodGet, "/healthz", nil)
+	resp, err := c.send(ctx, c.leases, http.MethodGet, "/healthz", nil)
 	if err != nil {
-		return err
+		return false
 	}
-	return body.Close()
+	_ = resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
 }

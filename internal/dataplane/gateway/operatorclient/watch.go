@@ -112,6 +112,8 @@ func (c *Client) watch(
 	}
 	body, err := c.do(ctx, c.control, http.MethodGet, gatewayapi.WatchPath, nil)
 	stopLooking()
+	mismatch, _ := errors.AsType[*mismatchError](err)
+	c.mismatch.Store(mismatch)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

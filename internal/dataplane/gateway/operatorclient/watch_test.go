@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 )
+
+// served returns a successful response of an operator of this build.
+func served(body io.Reader) *http.Response {
+	return &http.Response{
+		StatusCode: http.StatusOK, Body: io.NopCloser(body),
+		Header: http.Header{gatewayapi.ProtocolHeader: {strconv.Itoa(gatewayapi.Protocol)}},
+	}
+}
 
 // service leads to a frozen leader until the takeover. Its successor needs snapshotTime to begin a
 // watch.
@@ -34,9 +43,7 @@ func (s service) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	select {
 	case <-time.After(delay):
-		return &http.Response{
-			StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"epoch":"new","settings":{}}`)),
-		}, nil
+		return served(strings.NewReader(`{"epoch":"new","settings":{}}`)), nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
@@ -73,7 +80,7 @@ func (delays slowOperator) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == gatewayapi.WatchPath {
 		body = io.MultiReader(&slowSpaces{r.Context(), delays}, strings.NewReader(`{"epoch":"1","settings":{}}`))
 	}
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
+	return served(body), nil
 }
 
 type slowSpaces struct {

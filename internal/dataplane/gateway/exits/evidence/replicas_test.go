@@ -65,12 +65,12 @@ func TestReplicas_CountOneStreakTowardsABan(t *testing.T) {
 		heard   gatewayapi.ReportResponse
 		wantBan bool
 	}{
-		"nothing":                       {gatewayapi.ReportResponse{}, true},
-		"an unknown kind of event":      {sharedEvent("other"), true},
-		"a pause since the same time":   {sharedPause(9 * time.Second), true},
-		"the pause of an older gateway": {sharedPause(0), false},
-		"a trial":                       {sharedEvent(gatewayapi.ExitTried), false},
-		"a page through the exit":       {sharedEvent(gatewayapi.ExitServed), false},
+		"nothing":                     {gatewayapi.ReportResponse{}, true},
+		"an unknown kind of event":    {sharedEvent("other"), true},
+		"a pause since the same time": {sharedPause(9 * time.Second), true},
+		"a pause that has just begun": {sharedPause(0), false},
+		"a trial":                     {sharedEvent(gatewayapi.ExitTried), false},
+		"a page through the exit":     {sharedEvent(gatewayapi.ExitServed), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newReplica()
