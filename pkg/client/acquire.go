@@ -17,8 +17,8 @@ const leasesPath = "/v1/leases"
 // Retry-After, and gives up at once if that delay exceeds the remaining time.
 //
 // All requests of one call share an idempotency key, so a lost response never creates a second
-// lease. If Acquire gives up without knowing the outcome of its last request, any lease that this
-// request created is released in the background.
+// lease. If Acquire gives up without knowing the outcome of its last request, that request is
+// withdrawn in the background, and any lease that it has created is released.
 //
 // It returns *NoMatchError if no proxy is free (without waiting if no proxy matches at all),
 // *APIError for other rejections, the context's error, ErrClosed, ErrBadAnswer, or an error that
@@ -42,8 +42,9 @@ func (c *Client) Acquire(ctx context.Context, req Request) (*Lease, error) {
 
 	a := &acquisition{c: c, req: req, key: rand.Text(), start: c.o.clock.Now()}
 	l, err := a.run(ctx)
-	if err != nil && a.unsure {
-		c.inBackground(func(ctx context.Context) { c.abandon(ctx, a) })
+	// A session's lease is shared, so other clients may be using it.
+	if err != nil && a.unsure && req.Session == "" {
+		c.inBackground(a.abandon)
 	}
 	return l, err
 }
@@ -63,6 +64,8 @@ type acquisition struct {
 	// response. The server ties the idempotency key to the request body, so body must not change
 	// while unsure is true.
 	unsure bool
+	// unanswered is the request that was under way when the caller gave up, or nil.
+	unanswered *flight
 	// since is the earliest time at which the server can have granted the lease. The lease's expiry
 	// is counted from it.
 	since time.Time
@@ -123,9 +126,8 @@ func (a *acquisition) try(ctx context.Context) (*Lease, error) {
 
 	before := a.unsure
 	a.unsure = true
-	answer, err := a.c.try(ctx, call{
-		method: http.MethodPost, path: leasesPath, body: a.body, key: a.key, extra: min(a.slice, left),
-	})
+	r := call{method: http.MethodPost, path: leasesPath, body: a.body, key: a.key, extra: min(a.slice, left)}
+	answer, err := a.c.withToken(ctx, func(token string) (*answer, error) { return a.send(ctx, r, token) })
 	if err != nil {
 		a.unsure = before || mayHaveArrived(err)
 		return nil, err
@@ -146,6 +148,23 @@ func (a *acquisition) try(ctx context.Context) (*Lease, error) {
 		a.unsure = before
 	}
 	return nil, err
+}
+
+// send is like Client.send, but leaves the request open for abandon if ctx ends first. Closing the
+// connection would not stop the server from granting a lease, but only hide that lease.
+func (a *acquisition) send(ctx context.Context, r call, token string) (*answer, error) {
+	if a.req.Session != "" { // Acquire does not abandon it.
+		return a.c.send(ctx, r, token)
+	}
+
+	f := a.c.launch(ctx, r, token)
+	select {
+	case <-f.done:
+		return f.answer, f.err
+	case <-ctx.Done():
+		a.unanswered = f
+		return nil, &transportError{ended(ctx)}
+	}
 }
 
 // mayHaveArrived reports whether the server may have got the request that failed with err.

@@ -54,21 +54,26 @@ func (e *transportError) Error() string { return "no response from the server: "
 
 func (e *transportError) Unwrap() error { return e.err }
 
-// try sends one request and reads the response, whatever its status. After a 401 it fetches the
-// token again, and repeats the request once if the token has changed. It returns *transportError,
+// try sends one request and reads the response, whatever its status. It returns *transportError,
 // errAnswerTooLarge, the TokenSource's error or the context's error.
 func (c *Client) try(ctx context.Context, r call) (*answer, error) {
+	return c.withToken(ctx, func(token string) (*answer, error) { return c.send(ctx, r, token) })
+}
+
+// withToken calls send with the bearer token. After a 401 it fetches the token again, and calls
+// send once more if the token has changed.
+func (c *Client) withToken(ctx context.Context, send func(token string) (*answer, error)) (*answer, error) {
 	token, err := c.token(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	a, err := c.send(ctx, r, token)
+	a, err := send(token)
 	if err != nil || a.status != http.StatusUnauthorized {
 		return a, err
 	}
 	if renewed, err := c.token(ctx); err == nil && renewed != token {
-		return c.send(ctx, r, renewed)
+		return send(renewed)
 	}
 	return a, nil
 }

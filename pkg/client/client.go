@@ -30,7 +30,7 @@ type Client struct {
 	open, alive   context.Context //nolint:containedctx // they last as long as the client, not one call
 	shut, kill    context.CancelFunc
 	closed        chan struct{}
-	wg            sync.WaitGroup // counts Acquire calls, renewal goroutines and background cleanups
+	wg            sync.WaitGroup // counts Acquire calls, their requests, renewal goroutines and background cleanups
 	mu            sync.Mutex
 	closing       bool
 	leases        map[*Lease]struct{}

@@ -19,8 +19,9 @@
 // The package guarantees the following:
 //
 //   - One call of Acquire creates at most one lease, however many responses are lost. If the server
-//     granted a lease but the response never arrived, the client finds and releases that lease, unless
-//     it belongs to a session. If the server is unreachable, the lease expires after its TTL.
+//     grants a lease but the response is lost, or comes after Acquire has given up, the client finds
+//     and releases that lease, unless it belongs to a session. If the server is unreachable, the lease
+//     expires after its TTL.
 //   - A lease never appears to last longer than it does on the server, even with clock skew,
 //     because its expiry is counted from before the request was sent. (A machine that was suspended
 //     learns of the expiry at the next renewal.)

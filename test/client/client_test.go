@@ -35,15 +35,6 @@ func TestCloseReleasesEverything(t *testing.T) {
 	}()
 	eventually.True(t, "the waiting request", func() bool { return r.ledger.Waiting() == 1 })
 
-	// Until the server has noticed that the waiting request is cancelled, it can grant it a released
-	// proxy. The client may never learn of that lease, which then lasts for its TTL.
-	r.on(func(_ http.ResponseWriter, req *http.Request, _ http.Handler) bool {
-		if req.Method == http.MethodDelete && !eventually.Holds(func() bool { return r.ledger.Waiting() == 0 }) {
-			t.Error("the request still waits after Close")
-		}
-		return false
-	})
-
 	must(t, c.Close(t.Context()))
 	wantIs(t, <-waiting, client.ErrClosed)
 	r.wantLive(0)

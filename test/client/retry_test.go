@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -86,19 +86,18 @@ func TestALeaseNobodyHeardOfIsReleased(t *testing.T) {
 		r.put("a")
 		c := r.client(realTime)
 		ctx, cancel := context.WithCancel(t.Context())
-		var once sync.Once
-		r.on(func(w http.ResponseWriter, req *http.Request, forward http.Handler) bool {
-			lost := false
-			once.Do(func() {
-				lost = true
-				forward.ServeHTTP(httptest.NewRecorder(), req)
-				if r.ledger.Live() != 1 {
-					t.Error("no lease was made")
-				}
-				cancel()
-				<-req.Context().Done()
-			})
-			return lost
+		var lost atomic.Bool
+		r.on(func(_ http.ResponseWriter, req *http.Request, forward http.Handler) bool {
+			if lost.Swap(true) {
+				return false
+			}
+			forward.ServeHTTP(httptest.NewRecorder(), req)
+			if r.ledger.Live() != 1 {
+				t.Error("no lease was made")
+			}
+			cancel()
+			eventually.Holds(func() bool { return r.ledger.Live() == 0 })
+			panic(http.ErrAbortHandler)
 		})
 
 		_, err := c.Acquire(ctx, client.Request{Wait: wait})

@@ -26,7 +26,7 @@ class Faults(Case):
 
         def respond(request):
             if request.path == "/v1/leases":
-                return left.pop(0)
+                return left.pop(0) if left else error(409, "no_match")
             return renewal if request.path.endswith("/renew") else (204, {}, b"")
 
         return self.serve(respond)
@@ -81,7 +81,7 @@ class Faults(Case):
         self.assertEqual([t == tries[0] for t in tries], [True, True, True, False])
         self.assertEqual(retried[-1].retry_after, 1)
 
-    def test_cancelling_closes_the_connection_of_a_waiting_call(self):
+    def test_cancelling_ends_a_call_that_gets_no_response(self):
         cancellation, ended = Cancellation(), threading.Event()
 
         def hang(_request):

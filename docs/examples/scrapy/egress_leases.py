@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from collections.abc import Iterator, Mapping
 from collections.abc import Mapping
 from contextlib import closing, contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
@@ -60,6 +61,8 @@ import uuid
 
 MAX_RESPONSE_BYTES = 8 << 20
 MAX_RETRY_AFTER = 365 * 24 * 3600
+# Seconds for each step of the cleanup after a request for a lease. A lease that it misses expires after its TTL.
+CLEANUP_TIMEOUT = 2
 
 
 class ApiError(Exception):
@@ -86,11 +89,15 @@ class Cancellation:
         self._socket: socket.socket | None = None
 
     def cancel(self) -> None:
-        """End the call. Its connection is closed, so the API stops waiting for a proxy on its behalf."""
+        """End the call. It raises CancelledError once it has released any lease that the API has granted to it."""
         self._cancelled.set()
         if (connection := self._socket) is not None:
-            with suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
+            # Only the sending side is closed at first. The API then stops waiting for a proxy, and its response shows
+            # that it has finished with the request.
+            _shut_down(connection, socket.SHUT_WR)
+            limit = threading.Timer(CLEANUP_TIMEOUT, _shut_down, (connection, socket.SHUT_RDWR))
+            limit.daemon = True
+            limit.start()
 
     def _sleep(self, seconds: float) -> None:
         if self._cancelled.wait(seconds):
@@ -102,11 +109,17 @@ class Cancellation:
         try:
             self._sleep(0)
             yield
+            self._sleep(0)
         except (OSError, http.client.HTTPException):
             self._sleep(0)
             raise
         finally:
             self._socket = None
+
+
+def _shut_down(connection: socket.socket, how: int) -> None:
+    with suppress(OSError):  # The call may have closed it already.
+        socket.socket.shutdown(connection, how)  # The method of a TLS socket would also stop decrypting.
 
 
 def parse_retry_after(value: str) -> int | None:
@@ -398,7 +411,8 @@ class Client:
 
         It tries for wait seconds while every matching proxy is busy or the API is unavailable, and passes each error
         that it retries to on_retry. If no proxy matches at all, it fails at once. A lost response never causes a
-        second lease. max_tier is the highest tier that may be leased, from 0 to 9.
+        second lease, and a call that fails or is cancelled releases any lease that it was granted. max_tier is the
+        highest tier that may be leased, from 0 to 9.
         """
         cancellation = cancellation or Cancellation()
         request = {
@@ -411,44 +425,63 @@ class Client:
         }
         request = {name: value for name, value in request.items() if value or value == 0}
         give_up, key = time.monotonic() + wait, ""
-        while True:
-            if not key:
-                # The key and the body stay the same until the API has decided, so a retry finds a granted lease.
-                key, sent = uuid.uuid4().hex, time.monotonic()
-                queued = max(0, min(wait_per_try, 30, ttl // 3, ceil(give_up - sent)))
-                body = {**request, "ttlSeconds": ttl, "waitSeconds": queued}
-            try:
-                response = self._transport.exchange(
-                    "POST", "/v1/leases", body, {"Idempotency-Key": key}, self._timeout + queued, cancellation
-                )
-                lease = decode_lease(response, sent)
-                return lease if lease.remaining > lease.ttl / 2 else self.renew(lease)
-            except (ApiError, OSError) as error:
-                pause, left = 1, give_up - time.monotonic()
-                if isinstance(error, ApiError):
-                    if not _can_pass(error):
+        try:
+            while True:
+                if not key:
+                    # The key and the body stay the same until the API has decided, so a retry finds a granted lease.
+                    cancellation._sleep(0)
+                    key, sent = uuid.uuid4().hex, time.monotonic()
+                    queued = max(0, min(wait_per_try, 30, ttl // 3, ceil(give_up - sent)))
+                    body = {**request, "ttlSeconds": ttl, "waitSeconds": queued}
+                try:
+                    lease = decode_lease(self._ask(key, body, self._timeout + queued, cancellation), sent)
+                    return lease if lease.remaining > lease.ttl / 2 else self.renew(lease)
+                except (ApiError, OSError) as error:
+                    pause, left = 1, give_up - time.monotonic()
+                    if isinstance(error, ApiError):
+                        if error.status < 500:
+                            key = ""
+                        if not _can_pass(error):
+                            raise
+                        pause = error.retry_after or 1
+                    if left <= 0:
                         raise
-                    pause = error.retry_after or 1
-                    if error.status < 500:
-                        key = ""
-                if left <= 0:
+                    if on_retry:
+                        on_retry(error)
+                    cancellation._sleep(min(pause, left))
+        except (ApiError, OSError, CancelledError):
+            if key:
+                self._withdraw(key, body)
+            raise
+
+    def _ask(self, key: str, body: Mapping[str, object], timeout: float, cancellation: Cancellation) -> dict[str, Any]:
+        return self._transport.exchange("POST", "/v1/leases", body, {"Idempotency-Key": key}, timeout, cancellation)
+
+    def _withdraw(self, key: str, body: Mapping[str, object]) -> None:
+        """End the wait of a request whose outcome is unknown, and release any lease that it has got."""
+        timeout = min(self._timeout, CLEANUP_TIMEOUT)
+        with suppress(ApiError, OSError):
+            try:
+                response = self._ask(key, {**body, "waitSeconds": 0}, timeout, Cancellation())
+            except ApiError as error:
+                if error.code != "idempotency_mismatch":
                     raise
-                if on_retry:
-                    on_retry(error)
-                cancellation._sleep(min(pause, left))
+                response = self._ask(key, body, timeout, Cancellation())  # Only the original body gets its lease.
+            path = _lease_path(required(response, "leaseID", str))
+            self._transport.exchange("DELETE", path, None, None, timeout, Cancellation())
 
     def renew(self, lease: Lease, ttl: int | None = None) -> Lease:
         """Return the lease with a new expiry and current credentials. Renew after a third of the TTL."""
         sent = time.monotonic()
-        return decode_lease(self.call("POST", _lease_path(lease) + "/renew", {"ttlSeconds": ttl or lease.ttl}), sent)
+        return decode_lease(self.call("POST", _lease_path(lease.id) + "/renew", {"ttlSeconds": ttl or lease.ttl}), sent)
 
     def report(self, lease: Lease, result: Result, *, target: str | None = None, cooldown: int | None = None) -> None:
         """Report how the target responded. cooldown is in seconds. Report a ban before you release the lease."""
-        self._report(_lease_path(lease), result, target, cooldown)
+        self._report(_lease_path(lease.id), result, target, cooldown)
 
     def release(self, lease: Lease) -> None:
         """End a lease. It is not an error if it has ended already."""
-        self.call("DELETE", _lease_path(lease))
+        self.call("DELETE", _lease_path(lease.id))
 
     def gateway(self, url: str | None = None) -> Gateway:
         """Return this token's access to the gateway. url replaces the address that the operator advertises."""
@@ -513,8 +546,8 @@ def _session_path(session: str) -> str:
     return "/v1/sessions/" + quote(session, safe="")
 
 
-def _lease_path(lease: Lease) -> str:
-    return "/v1/leases/" + quote(lease.id, safe="")
+def _lease_path(lease_id: str) -> str:
+    return "/v1/leases/" + quote(lease_id, safe="")
 
 
 def _can_pass(error: ApiError) -> bool:

@@ -16,7 +16,8 @@ import (
 // lease. The error is then ctx's error, joined with a *NoMatchError if no proxy is free.
 //
 // A request that repeats an idempotency key gets the lease that the key got before, if that lease
-// is still live.
+// is still live. If the repetition does not wait, it also ends the wait of the earlier requests
+// with that key, which fail with context.Canceled.
 //
 // Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ErrProxyGone (of the
 // earlier lease), ErrSessionMismatch, ErrSessionLost, ErrStoreUnavailable, ctx's error.
@@ -67,6 +68,7 @@ func (a *acquisition) start(req Request) outcome {
 
 	now := l.begin()
 	*c = l.granter.claimOf(req, now)
+	l.waiters.withdrawEarlier(c)
 	result := l.granter.acquire(c, now)
 	if refused, ok := errors.AsType[*NoMatchError](result.err); !ok || !refused.Temporary() {
 		return result

@@ -65,6 +65,39 @@ func TestARequestThatWaitsTwiceYieldsOneLease(t *testing.T) {
 	})
 }
 
+func TestAcquire_RepeatedKeyWithoutAWaitWithdrawsOnlyItsOwnRequest(t *testing.T) {
+	waiting(t, func(t *testing.T, w *waitRoom) {
+		w.put("a", withCap(1))
+		held := w.acquire(t, ask(""))
+		keyed := func(principal, key string, wait time.Duration) Request {
+			req := patient("", wait)
+			req.Principal, req.Key = principal, key
+			return req
+		}
+
+		out := make(chan served, 4)
+		w.send(t.Context(), "withdrawn", keyed("crawler", "key", time.Minute), out)
+		w.send(t.Context(), "another principal", keyed("another", "key", time.Minute), out)
+		w.send(t.Context(), "another key", keyed("crawler", "other", time.Minute), out)
+		w.send(t.Context(), "no key", keyed("crawler", "", time.Minute), out)
+		for _, key := range []string{"key", ""} {
+			if _, err := w.ledger.Acquire(t.Context(), keyed("crawler", key, 0)); err == nil {
+				t.Fatal("a busy proxy was leased")
+			}
+		}
+
+		wantErr(t, "the withdrawn request", (<-out).err, context.Canceled)
+		for _, want := range []string{"another principal", "another key", "no key"} {
+			w.release(held)
+			got := <-out
+			if got.name != want || got.err != nil {
+				t.Fatalf("the request with %s has ended with %v, want a lease for that with %s", got.name, got.err, want)
+			}
+			held = got.lease
+		}
+	})
+}
+
 func TestAcquire_RepeatedKeyGetsANewLeaseWhenItsProxyIsReplacedDuringTheCall(t *testing.T) {
 	meanwhile := func() {}
 	f := newFixture(t, func(o *Options) {

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"container/list"
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -207,6 +208,18 @@ func (ws *waiters) answerRepeats(c *claim, lease Lease) {
 		} else if w.claim.Body == c.Body {
 			ws.answer(w, outcome{lease: lease})
 		}
+	}
+}
+
+// withdrawEarlier ends the wait of the requests that have the idempotency key of c, unless c waits
+// itself. A client withdraws a request in this way, because a closed connection can be noticed so
+// late that the request gets a lease which nobody reads.
+func (ws *waiters) withdrawEarlier(c *claim) {
+	if c.Wait > 0 || c.Session.ID != "" {
+		return
+	}
+	for w := range ws.keyed[c.keyName()] {
+		ws.answer(w, outcome{err: context.Canceled})
 	}
 }
 

@@ -17,6 +17,8 @@ from urllib.parse import urlsplit
 
 MAX_RESPONSE_BYTES = 8 << 20
 MAX_RETRY_AFTER = 365 * 24 * 3600
+# Seconds for each step of the cleanup after a request for a lease. A lease that it misses expires after its TTL.
+CLEANUP_TIMEOUT = 2
 
 
 class ApiError(Exception):
@@ -43,11 +45,15 @@ class Cancellation:
         self._socket: socket.socket | None = None
 
     def cancel(self) -> None:
-        """End the call. Its connection is closed, so the API stops waiting for a proxy on its behalf."""
+        """End the call. It raises CancelledError once it has released any lease that the API has granted to it."""
         self._cancelled.set()
         if (connection := self._socket) is not None:
-            with suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
+            # Only the sending side is closed at first. The API then stops waiting for a proxy, and its response shows
+            # that it has finished with the request.
+            _shut_down(connection, socket.SHUT_WR)
+            limit = threading.Timer(CLEANUP_TIMEOUT, _shut_down, (connection, socket.SHUT_RDWR))
+            limit.daemon = True
+            limit.start()
 
     def _sleep(self, seconds: float) -> None:
         if self._cancelled.wait(seconds):
@@ -59,11 +65,17 @@ class Cancellation:
         try:
             self._sleep(0)
             yield
+            self._sleep(0)
         except (OSError, http.client.HTTPException):
             self._sleep(0)
             raise
         finally:
             self._socket = None
+
+
+def _shut_down(connection: socket.socket, how: int) -> None:
+    with suppress(OSError):  # The call may have closed it already.
+        socket.socket.shutdown(connection, how)  # The method of a TLS socket would also stop decrypting.
 
 
 def parse_retry_after(value: str) -> int | None:
