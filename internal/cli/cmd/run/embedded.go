@@ -64,7 +64,8 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	w := newWatch()
 	run := runs.New(w.losses)
-	instance, in, err := o.startEmbedded(ctx, egressgateway.Hooks{
+	token := rand.Text()
+	instance, in, err := o.startEmbedded(ctx, token, egressgateway.Hooks{
 		OnEvent:        w.monitor.Observe,
 		ClientStopping: w.stopping,
 		Run:            run,
@@ -85,7 +86,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 		return err
 	}
 
-	withdrawRecord := o.publishRecord(instance)
+	withdrawRecord := o.publishRecord(instance, token)
 	defer withdrawRecord()
 
 	l := launch{Options: o, stays: true, orders: w.orders}
@@ -126,8 +127,9 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 }
 
 // startEmbedded starts a gateway that keeps nothing, and directs the command's variables to it.
+// token opens its API.
 func (o *Options) startEmbedded(
-	ctx context.Context, hooks egressgateway.Hooks,
+	ctx context.Context, token string, hooks egressgateway.Hooks,
 ) (*embedded.Instance, *factory.Installation, error) {
 	read, err := o.inputs.Read(ctx, o.Streams, o.Namespace())
 	if err != nil {
@@ -149,7 +151,7 @@ func (o *Options) startEmbedded(
 		gatewayLog = output.PrintableWriter(o.Notes)
 	}
 
-	anyPort, token := netip.MustParseAddrPort("127.0.0.1:0"), rand.Text()
+	anyPort := netip.MustParseAddrPort("127.0.0.1:0")
 	instance, err := embedded.Start(ctx, embedded.Options{
 		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
 		GatewayLog:     gatewayLog,

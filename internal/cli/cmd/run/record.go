@@ -15,15 +15,14 @@ import (
 )
 
 // publishRecord lets the user's other commands reach this run until withdraw is called, and tells a
-// user at a terminal how. The record has the token that startEmbedded has set for the command. The
-// run also works without a record.
-func (o *Options) publishRecord(instance *embedded.Instance) (withdraw func()) {
+// user at a terminal how. token opens the API of instance. The run also works without a record.
+func (o *Options) publishRecord(instance *embedded.Instance, token string) (withdraw func()) {
 	workDir, _ := os.Getwd() // It only helps to tell runs apart.
 	dir, err := runrecord.DefaultDir()
 	if err == nil {
 		withdraw, err = dir.Publish(runrecord.Record{
 			API:       instance.API,
-			Token:     os.Getenv("DISCOVERY_TOKEN"),
+			Token:     token,
 			Namespace: cmp.Or(instance.Namespace(), metav1.NamespaceDefault),
 			Program:   filepath.Base(o.command[0]),
 			WorkDir:   workDir,
