@@ -119,8 +119,7 @@ func TestGateway_TokenSurvivesUpgradeRollbackAndReinstall(t *testing.T) {
 	}
 }
 
-// TestGateway_IsOffWithEarlierValues also covers --reuse-values, where the key gateway is missing.
-func TestGateway_IsOffWithEarlierValues(t *testing.T) {
+func TestGateway_IsOffByDefault(t *testing.T) {
 	for _, values := range []string{"", "gateway: null", "discovery: {requireAuth: false}"} {
 		out := mustHelm(t, "template", name, operatorChart, "--values", valuesFile(t, values), "--set", "networkPolicy.enabled=true,monitoring.podMonitor.enabled=true")
 		if strings.Contains(strings.ToLower(out), "gateway") {

@@ -1,4 +1,4 @@
-{{- /* "true" or empty. With --reuse-values, the values of an earlier chart have no key gateway. */ -}}
+{{- /* "true" or empty. The key gateway can be null, which means its default. */ -}}
 {{- define "gateway.enabled" -}}
 {{- if (.Values.gateway).enabled }}true{{ end -}}
 {{- end -}}

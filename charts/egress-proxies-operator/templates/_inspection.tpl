@@ -1,4 +1,4 @@
-{{- /* "true" or empty. With --reuse-values, the values of an earlier chart have no key inspection. */ -}}
+{{- /* "true" or empty. The key inspection can be null, which means its default. */ -}}
 {{- define "inspection.enabled" -}}
 {{- if (.Values.inspection).enabled }}true{{ end -}}
 {{- end -}}

@@ -1,4 +1,4 @@
-{{- /* The values of leaseStore as YAML. With --reuse-values, those of an earlier chart lack the key, so the defaults are repeated here. */ -}}
+{{- /* The values of leaseStore as YAML. A null means the default, but Helm drops the key, so the defaults are repeated here. */ -}}
 {{- define "leaseStore.values" -}}
 {{- $store := .Values.leaseStore -}}
 type: {{ ($store).type | default "memory" }}

@@ -51,7 +51,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{ default (include "operator.fullname" .) .Values.serviceAccount.existingName }}
 {{- end -}}
 
-{{- /* The user ID, or nothing if the cluster assigns it. With --reuse-values, the values of an earlier chart lack the default. */ -}}
+{{- /* The user ID, or nothing if the cluster assigns it. A null means the default, which Helm does not restore. */ -}}
 {{- define "operator.user" -}}
 {{- if not .Values.omitUserIDs }}{{ .Values.runAsUser | default 65532 | int64 }}{{ end -}}
 {{- end -}}

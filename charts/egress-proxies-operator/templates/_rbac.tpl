@@ -27,7 +27,7 @@ subjects:
   namespace: {{ .Release.Namespace | quote }}
 {{- end -}}
 
-{{- /* "true" or empty. With --reuse-values, the values of an earlier chart have no key rbac.create. */ -}}
+{{- /* "true" or empty. A null means the default, which Helm does not restore. */ -}}
 {{- define "rbac.create" -}}
 {{- if ne (toString (.Values.rbac).create) "false" }}true{{ end -}}
 {{- end -}}
