@@ -236,7 +236,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Group:         w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
 	}
 
-	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists omit SOCKS5 URLs, which older clients would reject
+	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // The lists of an operator of 0.10.0 omit SOCKS5 URLs.
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))
 	}
 	if w.LatencyMillis != nil {

@@ -58,6 +58,18 @@ func TestListsAreTheSameJSONHoweverLong(t *testing.T) {
 }
 
 // A reader that is slow costs a piece of its list, not all of it.
+func TestListProxies_HasTheURLOfASOCKS5Proxy(t *testing.T) {
+	f := newFixture(t)
+	f.put("a", func(p *fleet.Proxy) { p.Endpoint.Scheme = "socks5" })
+
+	const want = `"url":"socks5://a.proxies.test:3128"`
+	for _, path := range []string{"/v1/proxies", "/v1/proxies/ns/a"} {
+		if got := f.want(t, http.StatusOK, http.MethodGet, path, "").text; !strings.Contains(got, want) {
+			t.Errorf("%s has no %s: %s", path, want, got)
+		}
+	}
+}
+
 func TestSlowReadersCostLittle(t *testing.T) {
 	const readers, each = 16, 100 << 10 // 20 KB of it are what every connection costs
 	f := newFixture(t)

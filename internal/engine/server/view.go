@@ -77,8 +77,7 @@ func healthy(p *fleet.Proxy) bool {
 	return p.Verdict.Health == fleet.Healthy && p.Verdict.Subject == p.Subject()
 }
 
-// listedProxy is viewProxy with the further fields of the routes under /v1/proxies. It omits a
-// socks5 URL, because released clients reject a whole list that contains such a URL.
+// listedProxy is viewProxy with the further fields of the routes under /v1/proxies.
 func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v := viewProxy(p, live)
 	v.Unavailable, v.OpenConnections = string(p.Withheld()), open
@@ -88,9 +87,6 @@ func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v.FailureReason = failure.Reason
 	if group := p.Group(); group.Kind != fleet.GroupProxy {
 		v.Group = group.ID()
-	}
-	if v.Scheme == proxyspec.SOCKS5 {
-		v.URL = ""
 	}
 	return v
 }
