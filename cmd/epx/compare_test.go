@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -78,8 +77,8 @@ func (u *user) finds(want compare.Finding, text string, args ...string) {
 	})
 }
 
-// withAccess returns a user who has only the API, which changes a field of /v1/access and is too
-// old to list Sites.
+// withAccess returns a user who has only the API, which changes a field of /v1/access and does not
+// list Sites.
 func (u *user) withAccess(field, value string) *user {
 	var env map[string]string
 	u.decode(&env, "env")
@@ -201,22 +200,7 @@ func TestCompare(t *testing.T) {
 		t.Errorf("there are cooldowns: %s", cooldowns)
 	}
 
-	old := httptest.NewServer(http.HandlerFunc(rejectPins))
-	defer old.Close()
-	u.withAccess("url", old.URL).expect(1, "the gateway is too old", "doctor", "--compare", page)
 	u.expect(2, "--compare needs a URL", "doctor", "--compare")
 	u.expect(2, "need --compare", "doctor", "-H", "A: b", page)
 	u.expect(2, "--header must have the form", "doctor", "--compare", "-H", "A b", page)
-}
-
-// rejectPins responds like a gateway of a release without pins.
-func rejectPins(w http.ResponseWriter, r *http.Request) {
-	status, code := http.StatusBadRequest, "invalid_parameter"
-	if host, _, _ := net.SplitHostPort(r.Host); host == "check.invalid" {
-		status, code = http.StatusServiceUnavailable, "no_match"
-	}
-	conn, _, _ := http.NewResponseController(w).Hijack()
-	defer conn.Close()
-	fmt.Fprintf(conn, "HTTP/1.1 %d %s\r\nProxy-Status: egress-gateway; error=%[2]s\r\nContent-Length: 0\r\n\r\n",
-		status, code)
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"regexp"
@@ -178,15 +177,6 @@ func TestDoctorProvider(t *testing.T) {
 				t.Error("a VM was requested")
 			}
 		}
-
-		// An operator without the route responds like this.
-		old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusNotFound)
-			_, _ = w.Write([]byte(`{"error":"not_found","message":"the API has no such path"}`))
-		}))
-		defer old.Close()
-		u.expect(3, "the operator is older than epx", check("--api", old.URL, "--kubeconfig", u.dir+"/kubeconfig")...)
 	})
 
 	run("a VM that works", func(t *testing.T) {

@@ -186,22 +186,16 @@ func TestRunJob_GivesUpWhenTheSiteDiesInMidCrawl(t *testing.T) {
 	}
 }
 
-func TestRunJob_RefusesAClusterAndAnOlderGateway(t *testing.T) {
-	rejecting := func(statusLine string) string {
-		return "http://" + servers.TCP(t, func(c net.Conn) {
-			http.ReadRequest(bufio.NewReader(c))
-			fmt.Fprintf(c, "HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n", statusLine)
-		}).Addr().String()
-	}
-	for gateway, want := range map[string]string{
-		"http://gateway.egress.svc:3128":   "each gateway of a cluster sees only some",
-		rejecting("409 several_gateways"):  "each gateway of a cluster sees only some",
-		rejecting("400 invalid_parameter"): "the gateway is too old",
-	} {
+func TestRunJob_RefusesACluster(t *testing.T) {
+	oneOfSeveral := servers.TCP(t, func(c net.Conn) {
+		http.ReadRequest(bufio.NewReader(c))
+		fmt.Fprint(c, "HTTP/1.1 409 several_gateways\r\nContent-Length: 0\r\n\r\n")
+	})
+	for _, gateway := range []string{"http://gateway.egress.svc:3128", "http://" + oneOfSeveral.Addr().String()} {
 		serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = gateway })
 		runSteps(t, nil, []step{{
 			"run --summary-file " + t.TempDir() + "/s.json false", exit.Invalid,
-			"--summary-file does not work here, because " + want,
+			"--summary-file does not work here, because each gateway of a cluster sees only some",
 		}})
 	}
 }

@@ -3,9 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -59,14 +56,13 @@ func TestTop_RejectsInvalidFlags(t *testing.T) {
 	}
 }
 
-func TestTop_WorksWithAnOperatorThatCannotAskForExits(t *testing.T) {
-	serveReport(t, gatewayapi.Report{Usage: []gatewayapi.Usage{pagesFrom("shop.example")}})
-	api, _ := url.Parse(os.Getenv("EGRESS_API"))
-	older := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(api)
-		r.Out.URL.RawQuery = strings.Replace(r.Out.URL.RawQuery, "exits=", "unknown=", 1)
-	}})
-	defer older.Close()
-	t.Setenv("EGRESS_API", older.URL)
-	runSteps(t, nil, []step{{"top", 0, `\nshop.example `}})
+func TestUnknownPath_SuggestsThatTheOperatorIsOlder(t *testing.T) {
+	serveReport(t, gatewayapi.Report{})
+	t.Setenv("EGRESS_API", os.Getenv("EGRESS_API")+"/unknown")
+	const hint = `no such path; the operator may be older than epx`
+	runSteps(t, nil, []step{
+		{"top", exit.Unreachable, hint},
+		{"requests", exit.Unreachable, hint},
+		{"status", exit.Unreachable, hint},
+	})
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -97,8 +96,8 @@ type ActivityRow struct {
 	// PausedProxies lists the proxies that a gateway has paused for a site after rejections or
 	// failures, as namespace/name. All rows together list at most 10,000.
 	PausedProxies []string `json:"pausedProxies,omitempty"`
-	// Exits is set for a site with ActivityQuery.Exits. It is nil if no gateway has responded, if the
-	// operator is too old, and for the less busy sites of a large fleet.
+	// Exits is set for a site with ActivityQuery.Exits. It is nil if no gateway has responded, and
+	// for the less busy sites of a large fleet.
 	Exits *SiteExits `json:"exits,omitempty"`
 	// UnappliedSites lists the Sites of a site whose settings do not hold, because at least some of
 	// the traffic is not inspected.
@@ -195,7 +194,7 @@ type GroupActivity struct {
 
 // Activity returns the recent traffic of the token's principal, or of all principals if the token
 // has the observer permission. It blocks, and retries transient failures for 10 s. The error is
-// ErrNotFound (if the operator is too old), *APIError, ErrBadAnswer or the context's error.
+// *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Activity(ctx context.Context, q ActivityQuery) (Activity, error) {
 	query := url.Values{}
 	if q.By != "" {
@@ -212,10 +211,6 @@ func (c *Client) Activity(ctx context.Context, q ActivityQuery) (Activity, error
 	}
 
 	a, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/activity", query: query}, http.StatusOK)
-	if q.Exits && errors.Is(err, ErrInvalidRequest) { // An older operator rejects the parameter.
-		q.Exits = false
-		return c.Activity(ctx, q)
-	}
 	if err != nil {
 		return Activity{}, err
 	}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 )
 
 // SiteFinding is a gateway's diagnosis of a crawled site, for example that the site is down or bans
@@ -23,7 +22,7 @@ type SiteFinding struct {
 	// that clients keep rejecting the CA of inspection. Later releases may add values.
 	Conclusion string `json:"conclusion"`
 	// Unsure reports that the evidence also fits another cause, so Conclusion is only the likeliest
-	// one. Older gateways never set it.
+	// one.
 	Unsure bool `json:"unsure,omitempty"`
 	// Sign is the symptom that led to the conclusion, such as an HTTP status. See Rejection.Sign.
 	Sign string `json:"sign,omitempty"`
@@ -115,13 +114,12 @@ type SiteStatus struct {
 	SessionMoves map[string]int64 `json:"sessionMoves,omitempty"`
 }
 
-// SiteStatus returns the findings and the waiting requests. Both are empty if the operator or the
-// gateways are too old. Data of other principals is included only if the token has the observer
-// permission. It blocks, and retries transient failures for 10 s. The error is *APIError,
-// ErrBadAnswer or the context's error.
+// SiteStatus returns the findings and the waiting requests. Data of other principals is included
+// only if the token has the observer permission. It blocks, and retries transient failures for 10
+// s. The error is *APIError, ErrBadAnswer or the context's error.
 func (c *Client) SiteStatus(ctx context.Context) (SiteStatus, error) {
 	var s SiteStatus
-	if err := c.get(ctx, "/v1/status", &s); err != nil && !errors.Is(err, ErrNotFound) {
+	if err := c.get(ctx, "/v1/status", &s); err != nil {
 		return SiteStatus{}, err
 	}
 	return s, nil

@@ -27,12 +27,11 @@ type Access struct {
 // it can retry blocked requests.
 const Inspect = "inspect"
 
-// Mirror is like Inspect, but sites see the client's own TLS handshake and HTTP/2. A gateway that
-// is too old for it responds with 400 invalid_parameter.
+// Mirror is like Inspect, but sites see the client's own TLS handshake and HTTP/2.
 const Mirror = "mirror"
 
 // Cache implies Inspect, and makes the gateway keep a browser's scripts, styles and fonts. It can
-// be combined with Mirror. A gateway that is too old for it responds with 400 invalid_parameter.
+// be combined with Mirror.
 const Cache = "cache"
 
 // RootCAs returns the system's roots and a.CACertificate, for the tls.Config of a client that uses
@@ -104,8 +103,8 @@ func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
 
 // ReportSession sends a report about a session's proxy. After a ban, the session's next connection
 // uses another proxy or exit address. Set r.Proxy and r.Exit, because otherwise a repeated report
-// of the same ban would apply to that new proxy or exit. It blocks for up to three requests and
-// their retries (10 s each). The error is ErrUnknownLease, an error that names an invalid argument,
+// of the same ban would apply to that new proxy or exit. It blocks, and retries transient
+// failures for 10 s. The error is ErrUnknownLease, an error that names an invalid argument,
 // *APIError or the context's error.
 func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	if namespace, name, _ := strings.Cut(r.Proxy, "/"); r.Proxy != "" && objectName(namespace, name) != nil {
@@ -114,25 +113,7 @@ func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	if r.Exit != "" && r.Proxy == "" {
 		return errors.New("client: Report.Exit requires Report.Proxy")
 	}
-
-	path := sessionPath(id) + "/report"
-	err := c.report(ctx, path, r.Proxy, r)
-	if rejected, ok := errors.AsType[*APIError](err); !ok || rejected.Message != "unknown field /proxy" {
-		return err
-	}
-
-	// An older operator rejects the proxy field, so check here that the session is still on r.Proxy. If
-	// the session has moved to another proxy, the ban has most likely been reported already.
-	current, err := c.Session(ctx, id)
-	switch {
-	case errors.Is(err, ErrProxyGone):
-		return nil
-	case err != nil && !errors.Is(err, ErrExpired):
-		return err
-	case err == nil && current.Proxy.Namespace+"/"+current.Proxy.Name != r.Proxy:
-		return nil
-	}
-	return c.report(ctx, path, "", r)
+	return c.report(ctx, sessionPath(id)+"/report", r.Proxy, r)
 }
 
 // EndSession closes the connections of a session. The next use of the session ID gets a different

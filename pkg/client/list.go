@@ -189,8 +189,7 @@ func (c *Client) ClearCooldowns(ctx context.Context, namespace, name, target str
 // ClearTarget ends the cooldowns for target on every proxy in namespace, or in all namespaces if
 // namespace is empty. target is a host name in any form that CanonicalTarget accepts. Gateways also
 // forget which groups of proxies the site has blocked. It blocks, and retries transient failures
-// for 10 s. The error is ErrNotFound (if the operator is too old), an error that names an invalid
-// argument, *APIError or the context's error.
+// for 10 s. The error is one that names an invalid argument, *APIError or the context's error.
 func (c *Client) ClearTarget(ctx context.Context, namespace, target string) error {
 	host, err := CanonicalTarget(target)
 	if err != nil {

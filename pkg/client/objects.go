@@ -17,7 +17,7 @@ type Object struct {
 
 // Sites returns the Sites of the namespaces that the token may use, sorted by namespace and name.
 // The iterator blocks while it fetches each page, and stops after the first error: *APIError,
-// ErrBadAnswer or the context's error. It is ErrNotFound if the operator is too old.
+// ErrBadAnswer or the context's error.
 func (c *Client) Sites(ctx context.Context) iter.Seq2[Object, error] {
 	return entries(ctx, c, "sites", maxPageSize, nil, func(o Object) (Object, error) { return o, nil })
 }

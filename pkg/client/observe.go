@@ -68,7 +68,7 @@ func (c *Client) UsageHistory(ctx context.Context, proxy string, window time.Dur
 
 // TargetHistory is UsageHistory for one host, in its canonical spelling. A step lasts 30 s if the
 // window is at most 15 minutes. Otherwise it lasts five minutes within the last hour, and an hour
-// before that. The error is ErrInvalidRequest if the operator is too old.
+// before that.
 func (c *Client) TargetHistory(ctx context.Context, host string, window time.Duration) iter.Seq2[UsageStep, error] {
 	return c.usageSteps(ctx, url.Values{"by": {"time"}, "window": {window.String()}, "target": {host}})
 }

@@ -45,9 +45,8 @@ type Finding struct {
 }
 
 // CheckProvider has the operator check a provider, with calls that cost nothing and change nothing.
-// It needs the operator's DISCOVERY_TOKEN, and blocks for up to a minute. The error is ErrNotFound
-// (if the operator is too old), *APIError (with the code forbidden or unknown_provider, for
-// example), ErrBadAnswer or the context's error.
+// It needs the operator's DISCOVERY_TOKEN, and blocks for up to a minute. The error is *APIError
+// (with the code forbidden or unknown_provider, for example), ErrBadAnswer or the context's error.
 func (c *Client) CheckProvider(ctx context.Context, name string, o ProviderCheckOptions) (ProviderCheck, error) {
 	query := url.Values{}
 	for key, value := range map[string]string{

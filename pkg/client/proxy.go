@@ -59,7 +59,6 @@ type Proxy struct {
 	// is empty. A proxy stays Healthy until several probes have failed.
 	Failure string
 	// FailureReason is the kind of Failure, as a reason of the Healthy condition, such as Timeout.
-	// An older operator leaves it empty.
 	FailureReason string
 	// Group is the pool or source that the proxy belongs to, as pool/NAME or source/NAME. It is
 	// empty for a standalone proxy and in the Proxy of a lease.

@@ -54,8 +54,7 @@ type Request struct {
 	// Schemes lists the proxy protocols that the caller can use: http, https and socks5. Empty
 	// means http only. net/http and Transport support all three.
 	Schemes []string
-	// MaxTier is the highest Proxy.Tier that may be leased, from 0 to 9, or nil for no limit. A
-	// server too old to know tiers rejects it.
+	// MaxTier is the highest Proxy.Tier that may be leased, from 0 to 9, or nil for no limit.
 	MaxTier *int
 }
 

@@ -48,7 +48,7 @@ type RecentRequest struct {
 	Time           time.Time `json:"time"`
 	DurationMillis int64     `json:"durationMillis"`
 	// WaitMillis is the part of DurationMillis in which no try was under way, as in a queue or a
-	// pause. An older gateway leaves it 0.
+	// pause.
 	WaitMillis int64 `json:"waitMillis,omitempty"`
 	// Gateway is an ID that changes when the gateway restarts.
 	Gateway   string `json:"gateway"`
@@ -138,8 +138,7 @@ type RecentTry struct {
 
 // Requests returns the recent requests of all gateways. Requests of other principals are included
 // only if the token has the observer permission. It blocks, and retries transient failures for 10
-// s. The error is ErrNotFound (if the operator is too old), an error for an invalid q.Site,
-// *APIError, ErrBadAnswer or the context's error.
+// s. The error is one for an invalid q.Site, *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Requests(ctx context.Context, q RequestsQuery) (*RecentRequests, error) {
 	query, err := q.values()
 	if err != nil {

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -10,10 +9,10 @@ import (
 type Status struct {
 	// LeaseStore is nil if the operator keeps leases only in memory.
 	LeaseStore *LeaseStoreStatus `json:"leaseStore"`
-	// Gateways is nil if the installation has no gateways, or if the operator is too old.
+	// Gateways is nil if the installation has no gateways.
 	Gateways *GatewayStatus `json:"gateways,omitempty"`
 	// LeadingSince is when the operator started or took over as the leader, on the server's clock.
-	// Usage covers no earlier traffic. It is the zero time if the operator is too old.
+	// Usage covers no earlier traffic.
 	LeadingSince time.Time `json:"leadingSince,omitzero"`
 	// CutOffSince is since when the leader is cut off from the Kubernetes API server, on the
 	// server's clock, or the zero time if it is not. Meanwhile it changes no instance. With Valkey
@@ -21,7 +20,6 @@ type Status struct {
 	// nor renewed.
 	CutOffSince time.Time `json:"cutOffSince,omitzero"`
 	// WithoutPools reports that the installation cannot have pools or providers, as with epx serve.
-	// It is false if the server is too old.
 	WithoutPools bool `json:"withoutPools,omitzero"`
 	// ClockAheadSeconds is how far the leader's clock is ahead of the Kubernetes API server's. It is
 	// negative if the leader is behind, and 0 if the clocks differ by at most 30 seconds.
@@ -41,14 +39,14 @@ type UnreadableKind struct {
 }
 
 // UnreadableKinds returns the kinds of object that the leader may not read, or has not been able to
-// read for ten seconds. The list is empty if the operator is too old. It blocks, and retries transient
-// failures for 10 s. The error is *APIError, ErrBadAnswer or the context's error.
+// read for ten seconds. It blocks, and retries transient failures for 10 s. The error is *APIError,
+// ErrBadAnswer or the context's error.
 func (c *Client) UnreadableKinds(ctx context.Context) ([]UnreadableKind, error) {
 	// This is no field of Status, because programs may compare values of that type.
 	var status struct {
 		Unreadable []UnreadableKind `json:"unreadable"`
 	}
-	if err := c.get(ctx, "/v1/status", &status); err != nil && !errors.Is(err, ErrNotFound) {
+	if err := c.get(ctx, "/v1/status", &status); err != nil {
 		return nil, err
 	}
 	return status.Unreadable, nil
@@ -76,7 +74,7 @@ type LeaseStoreStatus struct {
 }
 
 // Status returns the state of the operator. It blocks, and retries transient failures for 10 s. The
-// error is ErrNotFound (if the operator is too old), *APIError, ErrBadAnswer or the context's error.
+// error is *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
 	err := c.get(ctx, "/v1/status", &s)
@@ -99,15 +97,15 @@ type BlockedGroup struct {
 	ByVendor bool `json:"byVendor,omitempty"`
 }
 
-// BlockedGroups returns at most 1,000 blocked groups, sorted by target, or an empty list if the
-// operator is too old. Blocks that only other principals have run into are included only if the
-// token has the observer permission. It blocks, and retries transient failures for 10 s. The error
-// is *APIError, ErrBadAnswer or the context's error.
+// BlockedGroups returns at most 1,000 blocked groups, sorted by target. Blocks that only other
+// principals have run into are included only if the token has the observer permission. It blocks,
+// and retries transient failures for 10 s. The error is *APIError, ErrBadAnswer or the context's
+// error.
 func (c *Client) BlockedGroups(ctx context.Context) ([]BlockedGroup, error) {
 	var status struct {
 		BlockedGroups []BlockedGroup `json:"blockedGroups"`
 	}
-	if err := c.get(ctx, "/v1/status", &status); err != nil && !errors.Is(err, ErrNotFound) {
+	if err := c.get(ctx, "/v1/status", &status); err != nil {
 		return nil, err
 	}
 	return status.BlockedGroups, nil

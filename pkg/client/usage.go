@@ -59,8 +59,8 @@ type UsageCache struct {
 }
 
 // UsageReport returns the usage from since to until. The operator keeps 35 days, and a zero time
-// sets no bound. It blocks for all pages and their retries (10 s each). The error is *APIError
-// (ErrInvalidRequest also if the operator is too old), ErrBadAnswer or the context's error.
+// sets no bound. It blocks for all pages and their retries (10 s each). The error is *APIError,
+// ErrBadAnswer or the context's error.
 func (c *Client) UsageReport(ctx context.Context, by UsageBy, since, until time.Time) (UsageReport, error) {
 	return c.SiteUsageReport(ctx, "", by, since, until)
 }

@@ -2,10 +2,7 @@ package client_test
 
 import (
 	"errors"
-	"io"
-	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -43,36 +40,10 @@ func TestReportsLetTheProxyRest(t *testing.T) {
 	wantIs(t, c.ClearCooldowns(t.Context(), "ns", "nobody", ""), client.ErrNotFound)
 }
 
-func TestReportSession_AnOlderOperatorGetsTheReportOnlyForTheNamedProxy(t *testing.T) {
-	var accepted atomic.Int32
-	old := startServer(t, func(w http.ResponseWriter, req *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		body, _ := io.ReadAll(req.Body)
-		switch {
-		case req.Method == http.MethodGet:
-			io.WriteString(w, `{"leaseID":"L","proxy":{"namespace":"ns","name":"a","url":"http://h.test:1"},"expiresAt":"2030-01-02T03:04:05Z"}`)
-		case strings.Contains(string(body), `"proxy"`):
-			w.WriteHeader(http.StatusBadRequest)
-			io.WriteString(w, `{"error":"invalid_request","message":"unknown field /proxy"}`)
-		default:
-			accepted.Add(1)
-			w.WriteHeader(http.StatusNoContent)
-		}
-	})
-
-	c, err := client.New(client.Options{BaseURL: old})
-	must(t, err)
-	defer c.Close(t.Context())
-
-	for proxy, want := range map[string]int32{"ns/a": 1, "ns/earlier": 0} {
-		must(t, c.ReportSession(t.Context(), "s", client.Report{Result: client.ResultBanned, Proxy: proxy}))
-		if got := accepted.Swap(0); got != want {
-			t.Errorf("%s: the operator got %d reports, want %d", proxy, got, want)
-		}
-	}
-
-	if err := c.ReportSession(t.Context(), "s", client.Report{Result: client.ResultBanned, Proxy: "a"}); err == nil || !strings.Contains(err.Error(), "Report.Proxy") {
-		t.Errorf("a name without a namespace: got %v", err)
+func TestReportSession_RejectsAProxyWithoutANamespace(t *testing.T) {
+	err := newRig(t).client().ReportSession(t.Context(), "s", client.Report{Result: client.ResultBanned, Proxy: "a"})
+	if err == nil || !strings.Contains(err.Error(), "Report.Proxy") {
+		t.Errorf("error is %v", err)
 	}
 }
 

@@ -93,19 +93,6 @@ class Faults(Case):
         with self.assertRaises(CancelledError):
             Client(api.url, timeout=3600).acquire(cancellation=cancellation)
 
-    def test_an_older_operator_gets_a_session_report_only_for_the_named_proxy(self):
-        def respond(request):
-            if request.method == "GET":
-                return grant("1", "http://p:1")
-            if b"proxy" in request.body:
-                return error(400, "invalid_request", message="unknown field /proxy")
-            return 204, {}, b""
-
-        for proxy, accepted in ("ns/p", 1), ("ns/earlier", 0):
-            api = self.serve(respond)
-            Client(api.url).report_session("s", "banned", proxy=proxy)
-            self.assertEqual([r.body for r in api.requests].count(b'{"result": "banned"}'), accepted)
-
     def test_a_redirect_does_not_take_the_token_along(self):
         other = self.serve()
         api = self.serve(lambda _: (302, {"Location": other.url}, b""))

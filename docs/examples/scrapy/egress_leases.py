@@ -315,8 +315,7 @@ class Gateway:
         """Return a proxy URL with credentials. ttl and wait are in seconds. Do not log the result.
 
         With inspect, the gateway ends the client's TLS and retries blocked requests; see ssl_context.
-        mirror implies inspect, and shows sites the client's own TLS handshake and HTTP/2. A gateway that is
-        too old for it responds with 400 invalid_parameter.
+        mirror implies inspect, and shows sites the client's own TLS handshake and HTTP/2.
         cache also implies inspect, and makes the gateway keep a browser's scripts, styles and fonts.
         It raises ValueError for a value that would not reach the gateway intact.
         """
@@ -519,22 +518,7 @@ class Client:
         """
         if exit and not proxy:
             raise ValueError("exit requires proxy")
-        try:
-            self._report(_session_path(session), result, target, cooldown, proxy=proxy or None, exit=exit or None)
-        except ApiError as error:
-            if error.body.get("message") != "unknown field /proxy":
-                raise
-            # An older operator cannot compare the proxy. If the session has moved, the ban was most likely reported.
-            if not self._has_left(session, proxy):
-                self._report(_session_path(session), result, target, cooldown)
-
-    def _has_left(self, session: str, proxy: str | None) -> bool:
-        try:
-            return self.session_proxy(session) != proxy
-        except ApiError as error:
-            if error.code not in ("proxy_gone", "expired"):
-                raise
-            return error.code == "proxy_gone"
+        self._report(_session_path(session), result, target, cooldown, proxy=proxy or None, exit=exit or None)
 
     def _report(self, path: str, result: Result, target: str | None, cooldown: int | None, **names: str | None) -> None:
         target = target_of(target) if target else None

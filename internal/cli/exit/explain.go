@@ -53,6 +53,8 @@ func Explain(ctx context.Context, err error) (code int, message string) {
 		code, hint = Unreachable, "; the cluster's CustomResourceDefinitions are older than epx, so upgrade the installation, or restart epx up"
 	case apierrors.IsInvalid(err), apierrors.IsBadRequest(err), errors.Is(err, client.ErrInvalidRequest):
 		code = Invalid
+	case lacksPath(err):
+		code, hint = Unreachable, "; the operator may be older than epx, so check the API's URL, and upgrade the installation or restart epx up or epx serve"
 	case apierrors.IsNotFound(err), errors.Is(err, client.ErrNotFound):
 		code = NotFound
 	}
@@ -61,6 +63,13 @@ func Explain(ctx context.Context, err error) (code int, message string) {
 
 // ErrWrongToken is what the user is told in place of client.ErrUnauthorized.
 var ErrWrongToken = errors.New(`the API rejected the token; set DISCOVERY_TOKEN to the one that epx env or epx env --as NAME prints, or to a cluster's. If epx up runs on this host or you have a kubeconfig, you can unset it instead`)
+
+// lacksPath reports whether the API does not know a route. Only the message tells that from a
+// missing object.
+func lacksPath(err error) bool {
+	rejection, ok := errors.AsType[*client.APIError](err)
+	return ok && rejection.Message == "the API has no such path"
+}
 
 func lacksKind(err error, kind string) bool {
 	missing, ok := errors.AsType[*meta.NoKindMatchError](err)

@@ -114,8 +114,6 @@ func (in *Installation) SavedImports() (importer.SavedImports, error) {
 			exit.Usagef("--refresh needs epx up on this host; for a cluster, run epx import --prune from a CronJob")
 	case up.Serves():
 		return nil, exit.Usagef("epx serve has one list; give --refresh to epx serve instead")
-	case !up.RepeatsImports:
-		return nil, exit.Unreachablef("--refresh needs a newer epx up; restart it")
 	default:
 		return dir, nil
 	}

@@ -81,10 +81,7 @@ func (o Objects) listFromAPI(ctx context.Context, into kube.ObjectList, why erro
 	if err != nil {
 		return err
 	}
-	if err = read(c.Client); errors.Is(err, client.ErrNotFound) { // the operator is too old
-		return why
-	}
-	return err
+	return read(c.Client)
 }
 
 // CooldownsFor lists the cooldowns that keep the gateway from connecting to host, or all without

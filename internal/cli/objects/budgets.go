@@ -56,7 +56,7 @@ func WriteBudget(ctx context.Context, c kube.Client, before, wanted *v1alpha1.Bu
 }
 
 // BudgetsUnavailable reports whether err says that the cluster has no such kind, or that the user
-// may not read it. Commands that are older than Budgets keep working then.
+// may not read it. Commands that are mainly about other kinds keep working then.
 func BudgetsUnavailable(err error) bool {
 	return meta.IsNoMatchError(err) || apierrors.IsForbidden(err)
 }

@@ -27,7 +27,7 @@ const tokenTimeout = 30 * time.Second
 var (
 	errClusterTokens = exit.Usagef(`this works only with the principals of epx up, and a cluster has its own token file
 Add the output of epx create token NAME --dry-run to that file, and set DISCOVERY_TOKEN to be that principal.`)
-	errOtherTokens = exit.Unreachablef("this epx up is older than epx, or was given its own --token-file; restart it without that flag")
+	errOtherTokens = exit.Unreachablef("this epx up was given its own --token-file; restart it without that flag")
 )
 
 // ErrName is the error for a name that is not valid.

@@ -16,7 +16,7 @@ import (
 // when it has counted their traffic.
 func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *factory.API) error {
 	status, err := c.Status(ctx)
-	if err != nil && !errors.Is(err, client.ErrNotFound) { // An operator of the first release has no status.
+	if err != nil {
 		return err
 	}
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
-	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // recentLoss is how long a loss of the lease store's content is worth mentioning.
@@ -27,7 +26,7 @@ type Storage struct {
 // ReadStorage checks the lease store and the disk.
 func ReadStorage(ctx context.Context, in *factory.Installation, c *factory.API) (s Storage, err error) {
 	status, err := c.Status(ctx)
-	if err != nil && !errors.Is(err, client.ErrNotFound) { // An operator of the first release has no status.
+	if err != nil {
 		return s, err
 	}
 

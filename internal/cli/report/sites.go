@@ -2,7 +2,6 @@ package report
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -24,13 +23,13 @@ const mostSites = 10
 // that need attention come first, and then the busiest.
 type TroubledSites []diagnosis.Site
 
-// ReadTroubledSites reads the recent activity, and finds no sites if the operator is too old. It
-// leaves out what concerns only other namespaces, unless namespace is empty.
+// ReadTroubledSites reads the recent activity. It leaves out what concerns only other namespaces,
+// unless namespace is empty.
 func ReadTroubledSites(
 	ctx context.Context, c *client.Client, namespace string, shorten func(string) string,
 ) (TroubledSites, error) {
 	activity, err := c.Activity(ctx, client.ActivityQuery{Limit: sampledSites})
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
+	if err != nil {
 		return nil, err
 	}
 

@@ -37,7 +37,7 @@ type Status struct {
 	CutOffSince time.Time `json:"cutOffSince,omitzero"`
 	// Unreadable are the kinds of object that the operator cannot read, unless it is cut off.
 	Unreadable []client.UnreadableKind `json:"unreadable,omitempty"`
-	// Gateways is nil if the installation has none, or if the operator is too old.
+	// Gateways is nil if the installation has none.
 	Gateways *client.GatewayStatus `json:"gateways,omitempty"`
 	// Probes is left for the caller to set with ReadProbeTraffic.
 	Probes *ProbeTraffic `json:"probes,omitempty"`

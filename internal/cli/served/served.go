@@ -14,7 +14,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/apiobjects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
@@ -45,9 +44,6 @@ func Open(in *factory.Installation) (*Store, error) {
 	}
 	if err := in.CheckSameAPI(dir, up); err != nil {
 		return nil, err
-	}
-	if !up.StoresObjects {
-		return nil, exit.Unreachablef("this epx serve is older than epx, and takes objects only from the files of -f; restart it")
 	}
 
 	loaded, err := dir.Loaded()

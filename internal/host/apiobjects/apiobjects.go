@@ -14,8 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Sites returns those of a namespace, or of all if that is empty. The error is client.ErrNotFound
-// if the operator is too old.
+// Sites returns those of a namespace, or of all if that is empty.
 func Sites(ctx context.Context, c *client.Client, namespace string) ([]v1alpha1.Site, error) {
 	return decodeAll(c.Sites(ctx), namespace, func(s *v1alpha1.Site) (*metav1.ObjectMeta, any, any) {
 		return &s.ObjectMeta, &s.Spec, &s.Status

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -45,11 +44,7 @@ func (c *Console) listBudgets(ctx context.Context) ([]budgetRow, error) {
 
 func (c *Console) readBudgets(ctx context.Context) ([]v1alpha1.Budget, error) {
 	if c.o.Kube == nil {
-		budgets, err := apiobjects.Budgets(ctx, c.o.API, c.o.Namespace)
-		if errors.Is(err, client.ErrNotFound) { // the operator is too old
-			err = errors.New("this console has no access to Kubernetes, and the operator is too old to list them")
-		}
-		return budgets, err
+		return apiobjects.Budgets(ctx, c.o.API, c.o.Namespace)
 	}
 
 	return listPermitted(ctx, c, func(in kube.InNamespace) ([]v1alpha1.Budget, error) {

@@ -86,10 +86,7 @@ func New(o Options) (*Console, error) {
 	c.mux.Handle("GET /sites", c.page("sites", "Sites", sitesPage))
 	c.mux.Handle("GET /sites/{host}", c.page("site", "Sites", sitePage))
 	c.mux.Handle("GET /costs", c.page("costs", "Costs", costsPage))
-
-	principals := c.page("principals", "Principals", principalsPage)
-	c.mux.Handle("GET /principals", principals)
-	c.mux.Handle("GET /clients", principals) // Released versions link to this path.
+	c.mux.Handle("GET /principals", c.page("principals", "Principals", principalsPage))
 	c.mux.Handle("GET /providers", c.page("providers", "Providers", providersPage))
 	c.mux.Handle("GET /connect", c.page("connect", "Connect", connectPage))
 	c.mux.HandleFunc("GET /connect/"+caFile, c.downloadCA)

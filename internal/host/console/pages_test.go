@@ -48,7 +48,6 @@ func TestPages_ShowCausesAndBudgets(t *testing.T) {
 	x.shows("/proxies/crawl/b", "Ready False Broken because", "Happened because")
 	x.shows("/sites/shop.example", "a proxy Cooldown", "shop.example has 0 usable exits. 1 of 1 exit")
 	x.shows("/principals", "because 1 1 1 10 10% 5 kB")
-	x.shows("/clients", "because 1 1 1 10 10% 5 kB")
 }
 
 func TestSites_CountExitsAsTheGatewayUsesThem(t *testing.T) {

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -48,10 +47,6 @@ func (c *Console) newPastFeeds(host string) pastFeeds {
 
 func (c *Console) listHours(ctx context.Context, host string) (hours []siteHour, _ error) {
 	report, err := c.o.API.SiteUsageReport(ctx, host, client.UsageByHour, time.Now().Add(-pastHours), time.Time{})
-	if errors.Is(err, client.ErrInvalidRequest) { // the operator is too old
-		return nil, nil
-	}
-
 	for _, u := range slices.Backward(report.Usage) {
 		if start, err := time.Parse(time.RFC3339, u.Key); err == nil {
 			hours = append(hours, siteHour{u, start})

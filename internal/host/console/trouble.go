@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
@@ -33,11 +32,10 @@ type troubledSites struct {
 	now map[string]*client.ActivityRow
 }
 
-// listTroubledSites returns none if the operator is too old.
 func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) {
 	const mostSites = 1000
 	now, err := c.o.API.Activity(ctx, client.ActivityQuery{Limit: mostSites, Exits: true})
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
+	if err != nil {
 		return troubledSites{}, err
 	}
 

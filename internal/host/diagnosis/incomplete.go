@@ -25,7 +25,7 @@ func incomplete(row *client.ActivityRow) int64 {
 		rejected += r.Tries
 	}
 
-	// An older gateway reports no rejections.
+	// A gateway counts only a limited number of symptoms, so the rejections can be too few.
 	blocked := int64(math.Round((seen.BannedShare + seen.RateLimitedShare) * float64(seen.Tries)))
 	undelivered := seen.Tries - max(rejected, blocked) - seen.Controls - seen.OK
 	return max(0, min(row.Failures-seen.ServerErrors, undelivered))

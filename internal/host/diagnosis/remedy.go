@@ -119,7 +119,7 @@ func changeSite(f client.SiteFinding, in Installation, condition, change, flags 
 // editSite completes the sentence that change begins, for the Site whose rules apply to the target of f.
 func editSite(f client.SiteFinding, in Installation, change string) Remedy {
 	name := cmp.Or(f.Site, f.AnyHostSite)
-	// Without a name, the Site has just been deleted, or the operator is too old to name it.
+	// Without a name, the Site has just been deleted.
 	if name == "" || name == SiteOfRateFlags {
 		return Remedy{Text: change + " in the Site that applies to " + f.Target + "."}
 	}

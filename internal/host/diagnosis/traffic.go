@@ -96,7 +96,7 @@ func (d describer) pagesPerBan() string {
 	return "bans an exit about every " + counted(d.row.PagesPerBan, "page", "pages")
 }
 
-// banRate is for bans about which no gateway has a finding, such as those of an older one.
+// banRate is for bans about which no gateway has a finding.
 func (d describer) banRate() string {
 	rate := d.pagesPerBan()
 	if rate == "" || d.row.Bans == 0 || d.concluded(gatewayapi.Bans, gatewayapi.Firewalls) {

@@ -67,7 +67,6 @@ func (s *supervisor) repeatImports(ctx context.Context, objects kube.Client, api
 		cancel()
 		done.Wait()
 	})
-	s.running.RepeatsImports = true
 }
 
 // run blocks until ctx has ended.

@@ -53,13 +53,9 @@ type Running struct {
 	HTTPSSite string `json:"httpsSite,omitempty"`
 	// RotatingVendor is the host and port of the demo's rotating vendor.
 	RotatingVendor string `json:"rotatingVendor,omitempty"`
-	// ReadsTokens says that the operator uses the principals of Dir.Tokens. That of an older epx up
-	// does not.
+	// ReadsTokens says that the operator uses the principals of Dir.Tokens. It does not if epx up has
+	// passed it another --token-file.
 	ReadsTokens bool `json:"readsTokens,omitempty"`
-	// RepeatsImports says that saved imports are repeated. An older epx up ignores them.
-	RepeatsImports bool `json:"repeatsImports,omitempty"`
-	// StoresObjects says that epx serve reads Dir.StoredObjects. An older one ignores that file.
-	StoresObjects bool `json:"storesObjects,omitempty"`
 	// Command is ServeCommand, or empty for epx up. Files are the absolute paths that epx serve was
 	// given with -f.
 	Command string   `json:"command,omitempty"`
@@ -67,7 +63,7 @@ type Running struct {
 	// Token opens the API.
 	Token string `json:"-"`
 
-	// Flags has a digest of the values of each flag that was given or saved. It is nil for an older epx.
+	// Flags has a digest of the values of each flag that was given or saved.
 	Flags map[string]string `json:"-"`
 
 	consoleKey []byte

@@ -93,11 +93,10 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 	}
 
 	s.running = Running{
-		PID:           os.Getpid(),
-		Command:       ServeCommand,
-		Token:         s.state.DiscoveryToken,
-		ReadsTokens:   true,
-		StoresObjects: true,
+		PID:         os.Getpid(),
+		Command:     ServeCommand,
+		Token:       s.state.DiscoveryToken,
+		ReadsTokens: true,
 	}
 
 	if err := s.configureOptional(ctx); err != nil {

@@ -58,8 +58,7 @@ class Gateway:
         """Return a proxy URL with credentials. ttl and wait are in seconds. Do not log the result.
 
         With inspect, the gateway ends the client's TLS and retries blocked requests; see ssl_context.
-        mirror implies inspect, and shows sites the client's own TLS handshake and HTTP/2. A gateway that is
-        too old for it responds with 400 invalid_parameter.
+        mirror implies inspect, and shows sites the client's own TLS handshake and HTTP/2.
         cache also implies inspect, and makes the gateway keep a browser's scripts, styles and fonts.
         It raises ValueError for a value that would not reach the gateway intact.
         """

@@ -84,7 +84,7 @@ func (o *UnbanOptions) unban(ctx context.Context) error {
 	}
 
 	if named == nil {
-		err = o.clearTarget(ctx, c, o.target, before)
+		err = c.ClearTarget(ctx, o.Namespace(), o.target)
 	} else {
 		err = clearProxies(ctx, c, named, o.target)
 	}
@@ -144,24 +144,6 @@ func cooldownsOf(ctx context.Context, c *factory.API, proxies []client.Proxy) (m
 		}
 	}
 	return names, err
-}
-
-// clearTarget clears target on every proxy. An older operator cannot do that at once, so it is
-// asked for each of the cooldowns.
-func (o *UnbanOptions) clearTarget(
-	ctx context.Context, c *factory.API, target string, cooldowns map[cooldownName]struct{},
-) error {
-	if err := c.ClearTarget(ctx, o.Namespace(), target); !errors.Is(err, client.ErrNotFound) {
-		return err
-	}
-
-	var cooling []client.Proxy
-	for cd := range cooldowns {
-		if cd.target == target {
-			cooling = append(cooling, client.Proxy{Namespace: cd.namespace, Name: cd.proxy})
-		}
-	}
-	return clearProxies(ctx, c, cooling, target)
 }
 
 func clearProxies(ctx context.Context, c *factory.API, proxies []client.Proxy, target string) error {

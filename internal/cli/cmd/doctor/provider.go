@@ -96,8 +96,6 @@ func (d *doctor) checkProvider(ctx context.Context) error {
 	report, err := cloudcheck.Run(ctx, o)
 	rejection, rejected := errors.AsType[*client.APIError](err)
 	switch {
-	case errors.Is(err, client.ErrNotFound):
-		return exit.Unreachablef("the operator is older than epx and cannot check a provider; upgrade the installation, or restart epx up")
 	case rejected && rejection.Code == "forbidden":
 		return exit.Unreachablef("%s; set DISCOVERY_TOKEN to it, or unset it to use that of epx up or of the cluster",
 			rejection.Message)

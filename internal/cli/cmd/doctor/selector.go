@@ -178,7 +178,7 @@ func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
 // countSetAside counts the proxies that the gateways would not pick for host.
 func (d *doctor) countSetAside(ctx context.Context, host string, proxies []client.Proxy) (count int, _ error) {
 	activity, err := d.client.Activity(ctx, client.ActivityQuery{Site: host, Exits: true})
-	if err != nil && !errors.Is(err, client.ErrNotFound) { // An old operator has no activity.
+	if err != nil {
 		return 0, err
 	}
 	if len(activity.Rows) == 0 {
@@ -186,7 +186,7 @@ func (d *doctor) countSetAside(ctx context.Context, host string, proxies []clien
 	}
 
 	row := &activity.Rows[0]
-	unusable, blocked := row.PausedProxies, row.BlockedGroups // An older gateway reports only these.
+	unusable, blocked := row.PausedProxies, row.BlockedGroups // Only these are known if no gateway has responded.
 	if row.Exits != nil {
 		unusable, blocked = row.Exits.Unusable, nil
 	}

@@ -17,12 +17,6 @@ import (
 // a flag of the command line.
 func (o *startOptions) useRunning(dir standalone.Dir, up *standalone.Running) error {
 	self := o.Installation.Self()
-	if up.Flags == nil {
-		fmt.Fprintf(o.Notes, "An older %s is already running in %s. To change its flags, run %s down first.\n",
-			dir.Command(), dir, self)
-		return nil
-	}
-
 	differing := o.differingFlags(up)
 	if len(differing) == 0 {
 		fmt.Fprintf(o.Notes, "%s is already running in %s.\n", dir.Command(), dir)

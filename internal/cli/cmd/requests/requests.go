@@ -3,7 +3,6 @@ package requests
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -107,8 +106,6 @@ func run(ctx context.Context, o *Options) error {
 
 	page, err := c.Requests(ctx, o.query)
 	switch {
-	case errors.Is(err, client.ErrNotFound):
-		return errors.New("this operator does not list recent requests; upgrade it and the gateways")
 	case err != nil:
 		return err
 	case o.follow:

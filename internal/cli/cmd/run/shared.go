@@ -29,11 +29,8 @@ import (
 // runIDLength keeps the user name short, because SOCKS5 allows only 255 bytes.
 const runIDLength = 16
 
-// The reasons for which a gateway cannot report on a run.
-var (
-	errCluster    = errors.New("each gateway of a cluster sees only some of a run's requests; use epx serve, epx up or --proxies")
-	errOldGateway = errors.New("the gateway is too old to tell one run's requests from another's; upgrade it, and restart epx serve or epx up")
-)
+// errCluster says why the gateways of a cluster cannot report on a run.
+var errCluster = errors.New("each gateway of a cluster sees only some of a run's requests; use epx serve, epx up or --proxies")
 
 // runShared runs a job through the gateway of epx serve or epx up, and says afterwards how its
 // crawl has gone.
@@ -47,7 +44,7 @@ func runShared(ctx context.Context, o *Options) error {
 
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
 	err := o.crawlShared(ctx, d)
-	if !errors.Is(err, errCluster) && !errors.Is(err, errOldGateway) {
+	if !errors.Is(err, errCluster) {
 		return o.publish(ctx, d, err)
 	}
 	if i := slices.IndexFunc(jobFlagNames, o.given); i >= 0 {
@@ -129,7 +126,7 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 	return nil
 }
 
-// beginRun returns errCluster or errOldGateway if the gateway cannot report on a run.
+// beginRun returns errCluster if the gateway is one of a cluster.
 func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*follower, error) {
 	if _, _, isService := cluster.ServiceOf(g.URL.Hostname()); isService || g.API.Forwarded != nil {
 		return nil, errCluster
@@ -146,8 +143,6 @@ func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*foll
 	switch {
 	case isRejected && rejected.Code == runs.CodeSeveralGateways:
 		return nil, errCluster
-	case isRejected && rejected.Code == "invalid_parameter":
-		return nil, errOldGateway
 	case err != nil:
 		return nil, exit.Unreachablef("the gateway cannot report on this run: %w", err)
 	}

@@ -101,13 +101,11 @@ func (o *Options) show(ctx context.Context, q client.ActivityQuery) error {
 		return err
 	}
 
-	// The first sample precedes the screen, so that a wrong token or an old operator gives an
-	// ordinary error and exit code.
+	// The first sample precedes the screen, so that a wrong token gives an ordinary error and exit
+	// code.
 	q.Limit = sampleRows
 	var s snapshot
-	if s.Activity, err = c.Activity(ctx, q); errors.Is(err, client.ErrNotFound) {
-		return exit.Unreachablef("the operator is too old for epx top; upgrade it, or use epx status")
-	} else if err != nil {
+	if s.Activity, err = c.Activity(ctx, q); err != nil {
 		return err
 	}
 

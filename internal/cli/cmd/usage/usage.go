@@ -3,7 +3,6 @@ package usage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -153,9 +152,6 @@ func (o *Options) printBill(ctx context.Context, q query) error {
 	}
 
 	report, err := c.SiteUsageReport(ctx, q.site, q.by, q.since, q.until)
-	if errors.Is(err, client.ErrInvalidRequest) { // the flags have been checked
-		return fmt.Errorf("this operator cannot report a time range by %s, so upgrade it: %w", q.by, err)
-	}
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,6 @@ var responses = map[rune]Response{
 	'h': {Result: Failed, Error: "tls_protocol_error", Message: "the handshake failed"},
 	'2': {Result: Failed, Error: "http2_required", Message: "the site speaks only HTTP/2"},
 	'v': {Result: Failed, Status: 505, Message: "the site responded with 505"},
-	'i': {Result: Failed, Error: "invalid_parameter", Message: "mirror needs a value"},
 	'x': {Result: Failed, Error: "tls_certificate_error", Message: "the certificate is expired"},
 	'$': {Result: Failed, Error: "budget_exhausted", Message: "the Budget is spent"},
 	'n': {Result: Failed, Error: "no_match", Message: "no proxy matches"},
@@ -201,10 +200,6 @@ func TestDecide(t *testing.T) {
 		"HTTP/1.1 gets 505": {
 			groups: []Group{pool("a", "vo-o", shop)}, want: BlocksHandshake,
 			text: "speaks only HTTP/2:", next: "epx edit site shop",
-		},
-		"an older gateway": {
-			groups: []Group{pool("a", "bo-i")}, want: BlocksHandshake,
-			text: "too old for mirror", next: "epx create site shop.example --passthrough",
 		},
 		"the Site has mirror": {
 			groups: []Group{pool("a", "bo", shop, func(g *Group) { g.spec.Mirror = true })},

@@ -82,8 +82,6 @@ func (r *Report) explainHandshake(q Question, found []Group) {
 	case mirrored(func(m Response) bool { return m.Result == site.OK }):
 		r.Message += " With mirror, inspection works."
 		r.Next = q.setInSite(g, "Show the site the crawler's own handshake and HTTP/2", "spec.mirror", "--mirror")
-	case mirrored(func(m Response) bool { return m.Error == "invalid_parameter" }):
-		r.Message += " The gateway is too old for mirror, which might help."
 	case mirrored(Response.refused):
 		r.Message += " It refuses mirrored requests too."
 	}

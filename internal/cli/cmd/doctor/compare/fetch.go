@@ -35,9 +35,6 @@ const (
 	maxPageBytes    = 2 << 20
 )
 
-// ErrNoPin is the error for a gateway that rejects the pin.
-var ErrNoPin = errors.New("the gateway is too old to send a request through a chosen proxy; upgrade it, or use epx doctor without --compare")
-
 // Fetcher sends pinned requests, which the gateway neither repeats nor learns from.
 type Fetcher struct {
 	URL    *url.URL
@@ -54,7 +51,7 @@ type Fetcher struct {
 }
 
 // Fetch fills in the responses of the groups. It blocks for at most three minutes, and has one
-// request under way for each group, apart from one Burst. Errors: ErrNoPin, ctx's.
+// request under way for each group, apart from one Burst. The error is that of ctx.
 func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
 	var running sync.WaitGroup
 	began := time.Now()
@@ -68,13 +65,6 @@ func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
 	}
 
 	running.Wait()
-	for _, g := range groups {
-		// The gateway has accepted the rest of the user name before.
-		if slices.ContainsFunc(g.Exits, func(e Exit) bool { return e.Uninspected.Error == "invalid_parameter" }) {
-			return ErrNoPin
-		}
-	}
-
 	if i := slices.IndexFunc(groups, func(g Group) bool { return g.wantsBurst() }); i >= 0 {
 		groups[i].Burst = f.burst(ctx, &groups[i])
 	}

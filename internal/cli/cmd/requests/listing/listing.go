@@ -59,7 +59,7 @@ func (p *Printer) NoteGateways(page *client.RecentRequests) {
 	case page.Gateways == 0:
 		p.note("No gateway is connected to the operator.", "")
 	case page.SilentGateways > 0:
-		p.note(fmt.Sprintf("No response from %d of %s, which may be busy or of an older release.",
+		p.note(fmt.Sprintf("No response from %d of %s, which may be busy.",
 			page.SilentGateways, output.Counted(page.Gateways, "gateway", "gateways")), "")
 	case p.trouble != "":
 		fmt.Fprintln(p.notes, "All connected gateways respond again.")

@@ -87,7 +87,7 @@ func TestRequests_NotesEachTroubleOnce(t *testing.T) {
 
 	const want = `The operator is not available; retrying. The error was: reset
 No gateway is connected to the operator.
-No response from 1 of 2 gateways, which may be busy or of an older release.
+No response from 1 of 2 gateways, which may be busy.
 All connected gateways respond again.
 `
 	if notes.String() != want {
