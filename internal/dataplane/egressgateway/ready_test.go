@@ -72,6 +72,7 @@ func startProcess(t *testing.T, api string, logged func(line string)) (readiness
 }
 
 func TestReadiness_WaitsForAnOperatorWithAUsableProtocolNumber(t *testing.T) {
+	t.Parallel()
 	oldOperator := fmt.Sprintf("the operator has not stated a protocol number of at least %d; upgrade the operator",
 		gatewayapi.LowestOperator)
 	for name, c := range map[string]struct {
