@@ -12,10 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-logr/logr"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 	"github.com/egress-proxies/egress-proxies-operator/test/admin"
@@ -145,7 +143,6 @@ func cleanUp(sh admin.Shell) {
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	must(sh.T, err)
-	log.SetLogger(logr.Discard())
 	c, err := client.New(config, client.Options{})
 	must(sh.T, err)
 	defer controlplane.HurryDefinitions(context.Background(), c)()

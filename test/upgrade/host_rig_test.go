@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
@@ -23,6 +26,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/admin"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
+
+func TestMain(m *testing.M) {
+	ctrllog.SetLogger(logr.Discard())
+	m.Run()
+}
 
 // The files are in the formats of the release. The local provider finds egress-proxy in the
 // operator's directory.
