@@ -94,11 +94,12 @@ func documented(t *testing.T, all []string, names string) []string {
 	})
 }
 
-// wordsOfUserDocs returns the words in the code and the headings of the pages for users. Words that
-// are joined by hyphens or colons count both alone and together.
+// wordsOfUserDocs returns the words in the code and the headings of the pages for users, and those
+// with a capital letter inside a sentence, which is how generated pages name reasons. Words that are
+// joined by hyphens or colons count both alone and together.
 func wordsOfUserDocs(t *testing.T) map[string]bool {
 	pages := slices.Concat(glob(t, "README.md"), glob(t, "clients/python/README.md"), glob(t, "docs/*.md"), glob(t, "docs/*/*.md"), glob(t, "docs/*/*/*.md"))
-	codeOrHeading := regexp.MustCompile("(?s:```.*?```)|`[^`\n]+`|(?m:^#.*)")
+	naming := regexp.MustCompile("(?s:```.*?```)|`[^`\n]+`|(?m:^#.*)|[a-z,] [A-Z]\\w+")
 	alone, joined := regexp.MustCompile(`\w+`), regexp.MustCompile(`\w+(?:[-:]\w+)+`)
 
 	words := map[string]bool{}
@@ -106,7 +107,7 @@ func wordsOfUserDocs(t *testing.T) map[string]bool {
 		if strings.Contains(page, "docs/development/") {
 			continue
 		}
-		text := strings.Join(codeOrHeading.FindAllString(read(t, page), -1), " ")
+		text := strings.Join(naming.FindAllString(read(t, page), -1), " ")
 		for _, word := range slices.Concat(alone.FindAllString(text, -1), joined.FindAllString(text, -1)) {
 			words[word] = true
 		}
@@ -177,7 +178,7 @@ func alerts(t *testing.T) (out []string) {
 // reasons lists the types of conditions, and the reasons of conditions, Events and provider checks,
 // wherever they are declared.
 func reasons(t *testing.T) (out []string) {
-	declared := regexp.MustCompile(`(?m)(?:^(?:\t|const )(?:[Rr]eason|[Ee]vent|Check|\w*Condition)[A-Z]\w* += |EventType\w+, )"([A-Z]\w+)"`)
+	declared := regexp.MustCompile(`(?m)(?:^(?:\t|const )(?:reason|[Ee]vent|Check|\w*Reason|\w*Condition)[A-Z]\w* += |EventType\w+, )"([A-Z]\w+)"`)
 	for _, m := range declared.FindAllStringSubmatch(source(t, "api")+source(t, "internal"), -1) {
 		out = append(out, m[1])
 	}
