@@ -28,7 +28,13 @@ func New(ctx context.Context) (*envtest.Environment, error) {
 		return nil, err
 	}
 
+	// The data is thrown away, so etcd need not wait for the disk. envtest sets this flag only if
+	// etcd's help lists it, and that of etcd 3.4 does not.
+	etcd := &envtest.Etcd{}
+	etcd.Configure().Set("unsafe-no-fsync", "true")
+
 	return &envtest.Environment{
+		ControlPlane:          envtest.ControlPlane{Etcd: etcd},
 		BinaryAssetsDirectory: dir,
 		CRDDirectoryPaths:     []string{filepath.Join(root, "config", "crd")},
 		ErrorIfCRDPathMissing: true,
