@@ -46,7 +46,7 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	}
 
 	if secret := found.secret; secret.Annotations[annotationRevision] != creds.Revision {
-		hashed, err := htpasswd(creds)
+		hashed, err := htpasswd(creds, p.hashCost)
 		if err != nil {
 			return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, err)
 		}

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"golang.org/x/crypto/bcrypt"
 	"k8s.io/client-go/rest"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -22,3 +23,7 @@ func NewOn(opts provider.Options, cluster *rest.Config) (*Provider, error) {
 	}
 	return p, err
 }
+
+// HashCheaply makes p hash passwords at the lowest cost. At the real cost, hashing would take three
+// quarters of the tests' CPU time.
+func (p *Provider) HashCheaply() { p.hashCost = bcrypt.MinCost }

@@ -16,13 +16,15 @@ const (
 	// maxUser limits the user name, in bytes, so that a line stays well below the 8 KiB that
 	// basic_ncsa_auth reads, even after Squid has escaped it.
 	maxUser = 1024
+	// hashCost is the bcrypt cost of the password file.
+	hashCost = bcrypt.DefaultCost
 )
 
 // htpasswd returns the line for the password file of basic_ncsa_auth. That helper accepts the
 // crypt(3) hashes, which on Debian and Ubuntu are those of libxcrypt. Of these, bcrypt is the
 // slowest to brute-force that a maintained Go library can produce.
-func htpasswd(c provider.Credentials) ([]byte, error) {
-	hash, err := bcrypt.GenerateFromPassword([]byte(c.Password), bcrypt.DefaultCost)
+func htpasswd(c provider.Credentials, cost int) ([]byte, error) {
+	hash, err := bcrypt.GenerateFromPassword([]byte(c.Password), cost)
 	if err != nil {
 		return nil, errors.New("spec.auth: the password cannot be hashed")
 	}

@@ -34,6 +34,7 @@ func expect(t *testing.T, what string, err, class error, reason string) {
 // shows that the Pod satisfies it.
 func TestPodAsTheAPIServerHasIt(t *testing.T) {
 	w := newT(t)
+	w.realHashCost = true
 	w.extra = `
 images: {debian: 'example.com/squid:1'}
 machineTypes: {small: {requests: {cpu: 100m}, limits: {memory: 96Mi}}}

@@ -35,6 +35,8 @@ type Provider struct {
 	squid squidSettings
 	// pageSize is the number of objects per page of a list, which limits how many are in memory at once.
 	pageSize int64
+	// hashCost is the bcrypt cost of password hashes.
+	hashCost int
 }
 
 var (
@@ -75,7 +77,7 @@ func newProvider(opts provider.Options, c Config, cluster *rest.Config) (*Provid
 	w := opts.Window
 	w.Visibility = visibility
 	return &Provider{
-		name: opts.Name, config: c, api: a, owner: opts.Owner, window: w, pageSize: pageSize,
+		name: opts.Name, config: c, api: a, owner: opts.Owner, window: w, pageSize: pageSize, hashCost: hashCost,
 		squid: squidSettings{
 			clients: clientSpans(c.AllowClients),
 			refused: refusedDestinations(clusterNetworks(c.ClusterCIDRs), c.AllowDestinations),

@@ -50,7 +50,7 @@ func (p *Provider) meta(at place, req provider.CreateRequest, m provider.Marks) 
 
 // secret builds the Secret with the password file for Squid's authentication helper.
 func (p *Provider) secret(at place, req provider.CreateRequest, m provider.Marks) (*corev1.Secret, error) {
-	hashed, err := htpasswd(*req.Credentials)
+	hashed, err := htpasswd(*req.Credentials, p.hashCost)
 	if err != nil {
 		return nil, err
 	}

@@ -126,7 +126,7 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 // to at.
 func (s *squidProcess) accept(c provider.Credentials, at time.Time) {
 	s.t.Helper()
-	line, err := htpasswd(c)
+	line, err := htpasswd(c, hashCost)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(s.dir, "new"), line, 0o644)
 	}

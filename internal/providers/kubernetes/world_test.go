@@ -40,6 +40,8 @@ type world struct {
 	namespace string
 	extra     string // additional lines of provider configuration
 	window    provider.Window
+	// realHashCost makes providers hash passwords at the cost that they use outside of tests.
+	realHashCost bool
 
 	mu     sync.Mutex
 	offset time.Duration
@@ -85,6 +87,7 @@ func newWorld(t providertest.T) *world {
 	must(t, err)
 	w.namespace = ns.Name
 	if live.kubeconfig != "" {
+		w.realHashCost = true
 		// With a kubeconfig the provider sets no owner references. The test's Proxies do not exist,
 		// so a real cluster would otherwise garbage-collect the Pods.
 		w.extra += fmt.Sprintf("kubeconfig: %q\nimage: %q\n", live.kubeconfig, live.image)
@@ -121,6 +124,9 @@ func (w *world) providerOf(name string, o provider.Owner) *kubernetes.Provider {
 	p, err := open(w.block(), name, o, w.window, w.config)
 	must(w.t, err)
 	w.t.Cleanup(func() { _ = p.Close() })
+	if !w.realHashCost {
+		p.HashCheaply()
+	}
 	return p
 }
 
