@@ -147,6 +147,7 @@ func TestADeletionIsNotReleasedByAnError(t *testing.T) {
 }
 
 func TestReleaseWaitsForAnotherInstanceOfTheSameUID(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{DeleteDelay: 10 * time.Second})
 	key := x.managed("a")
 	p := x.untilRunning(key)
@@ -182,6 +183,7 @@ func TestReleaseDoesNotWaitForAClone(t *testing.T) {
 }
 
 func TestSkipCleanupReleasesWithoutTouchingTheBackend(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	x.untilRunning(key)
@@ -194,6 +196,7 @@ func TestSkipCleanupReleasesWithoutTouchingTheBackend(t *testing.T) {
 }
 
 func TestAnOlderAttemptWithTheRecordedIDIsDeletedAndANewerIsAdopted(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		found   int64
 		removed bool
@@ -202,6 +205,7 @@ func TestAnOlderAttemptWithTheRecordedIDIsDeletedAndANewerIsAdopted(t *testing.T
 		"newer is adopted after a live read": {9, false},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			x := newRig(t, providertest.KindName, providertest.BackendOptions{})
 			key := x.managed("a")
 			p := x.untilRunning(key)

@@ -120,6 +120,7 @@ func TestAFormerLeaderDoesNotTreatAnInstanceAsDrained(t *testing.T) {
 }
 
 func TestLeasesHoldAReplacementOnlyUntilTheDrainTimeout(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	x.untilRunning(key)
@@ -166,6 +167,7 @@ func TestAnInstanceKeepsServingIfItsReplacementCannotBePlanned(t *testing.T) {
 }
 
 func TestTheReplaceAnnotationAsksOncePerValue(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a", requestReplace("before the first attempt"))
 	x.untilRunning(key)
@@ -197,6 +199,7 @@ func TestTheReplaceAnnotationAsksOncePerValue(t *testing.T) {
 }
 
 func TestASpecChangedBackCancelsTheReplacement(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	before := x.untilRunning(key)
@@ -386,6 +389,7 @@ func TestInstancesThatDieYoungComeBackWithBackoff(t *testing.T) {
 }
 
 func TestAnInstanceThatDoesNotStartInTimeIsReplaced(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.backend.SetBootDelay(time.Hour)
 	key := x.managed("a")
@@ -401,6 +405,7 @@ func TestAnInstanceThatDoesNotStartInTimeIsReplaced(t *testing.T) {
 }
 
 func TestADeletionWaitsForLeasesButNotForEver(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	x.untilRunning(key)

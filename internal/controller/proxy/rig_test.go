@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -66,15 +67,34 @@ type rig struct {
 	installation string
 }
 
+// shared holds the scheme and the API server's list of resources, which are the same for all rigs.
+var shared struct {
+	once    sync.Once
+	options client.Options
+	err     error
+}
+
+func clientOptions(t *testing.T) client.Options {
+	t.Helper()
+	config := controlplane.Config(t)
+	shared.once.Do(func() {
+		scheme := runtime.NewScheme()
+		c, err := client.New(config, client.Options{Scheme: scheme})
+		shared.err = errors.Join(err, clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme))
+		if shared.err == nil {
+			shared.options = client.Options{Scheme: scheme, Mapper: c.RESTMapper()}
+		}
+	})
+	must(t, shared.err)
+	return shared.options
+}
+
 func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptions) *rig {
 	t.Helper()
-	scheme := runtime.NewScheme()
-	must(t, clientgoscheme.AddToScheme(scheme))
-	must(t, v1alpha1.AddToScheme(scheme))
 	reads := &readCache{}
 	config := controlplane.Config(t)
 	config.Wrap(reads.wrap)
-	c, err := client.New(config, client.Options{Scheme: scheme})
+	c, err := client.New(config, clientOptions(t))
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "rig-"}}
 	must(t, c.Create(t.Context(), ns))
@@ -191,6 +211,11 @@ func (x *rig) managed(name string, mutate ...func(*v1alpha1.Proxy)) types.Namesp
 	}
 
 	must(x.t, x.client.Create(x.t.Context(), p))
+
+	// Without managed fields, the API server stops tracking them, which makes each write cheaper.
+	// The operator's cache drops them anyway.
+	must(x.t, x.client.Patch(x.t.Context(), p,
+		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"managedFields":[{}]}}`))))
 	return client.ObjectKeyFromObject(p)
 }
 

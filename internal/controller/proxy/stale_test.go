@@ -78,6 +78,7 @@ func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 // The test edits the Proxy while a reconcile is calling the backend. That reconcile then has a
 // stale copy, and must not delete anything.
 func TestAReconcileDeletesNothingIfTheProxyIsEditedDuringIt(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)

@@ -113,6 +113,7 @@ func TestAStoppedInstanceIsDeletedAndTheNextAttemptIsAnother(t *testing.T) {
 }
 
 func TestAnUnknownStateIsHeldAndNeverDestroyed(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	before := x.untilRunning(key)
@@ -341,6 +342,7 @@ func TestAConflictWithdrawsTheAddress(t *testing.T) {
 }
 
 func TestHealthIsRepresentedWhileTheBackendIsDown(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)
@@ -358,6 +360,7 @@ func TestHealthIsRepresentedWhileTheBackendIsDown(t *testing.T) {
 }
 
 func TestAProviderThatIsNotConfiguredHoldsEverything(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	running := x.managed("running")
 	p := x.untilRunning(running)
@@ -397,6 +400,7 @@ func TestAProviderThatIsNotConfiguredHoldsEverything(t *testing.T) {
 }
 
 func TestMaxInstancesCapsRecordedAttempts(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	h := x.providers[x.providerName]
 	h.MaxInstances = 1

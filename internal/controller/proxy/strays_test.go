@@ -50,6 +50,7 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 // A user has cloned the machine, including its ownership labels. The clone has a different name, so
 // the operator must not delete it.
 func TestACloneIsNoStray(t *testing.T) {
+	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)
