@@ -201,7 +201,7 @@ func mutants() []mutant {
 		{rule: "R24", what: "a full target ends a pass as an error does", file: "internal/controller/proxy/managed.go",
 			from: "	if busy(ps.err) {", to: "	if ps.r == nil {", pkg: reconciler, test: "TestABusyTargetCostsNoWrite"},
 		{rule: "R25", what: "jitter cuts a wait short", file: "internal/controller/proxy/failure.go",
-			from: "		f.first = after + after/9 + time.Millisecond", to: "		f.first = after", pkg: reconciler, test: "TestADelayAskedForIsNeverCutShort"},
+			from: "		f.delay.First = after + after/9 + time.Millisecond", to: "		f.delay.First = after", pkg: reconciler, test: "TestADelayAskedForIsNeverCutShort"},
 		{rule: "R25", what: "a message brings a call forward", file: "internal/controller/proxy/pass.go",
 			from: "	if f.backendDelay {", to: "	if false {", pkg: reconciler, test: "TestADelayAskedForIsNeverCutShort"},
 	}, slices.Concat(gateMutants(), gatewayMutants(), poolMutants(), storeMutants(), electionMutants(), providerMutants(), kubernetesMutants(), gcpMutants(), cloudMutants(), kvmMutants())...)
