@@ -27,6 +27,7 @@ const patience = 2 * time.Minute
 // log line, Event, condition, metric, span, list or error may contain a secret, and each log line
 // and span must have the required format.
 func TestNoSecretIsShown(t *testing.T) {
+	t.Parallel()
 	x := newSecretsWorld(t)
 	entries := x.entries(x.machines(89, 8, handling(t, x.recordingSecrets(x.serveAsProxy))))
 	x.publish(entries)
