@@ -248,6 +248,8 @@ linters:
     rules:
       - path: _test\.go
         linters: [bodyclose, forcetypeassert, gosec, errcheck, unparam, noctx, errchkjson, containedctx]
+      - path: ^internal/dataplane/gateway/[^/]+_test\.go # newRig calls t.Parallel, which the linter does not see
+        linters: [tparallel]
       - path-except: ^internal/dataplane/gateway/
         text: use the gateway's injected clock
       - path: _test\.go

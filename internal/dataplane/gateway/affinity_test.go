@@ -28,6 +28,7 @@ var kindsOfExits = map[string]func(*web){
 }
 
 func TestAffinity_ASignedLinkIsFetchedThroughTheExitThatGotIt(t *testing.T) {
+	t.Parallel()
 	locations := []string{
 		"/file/%s?for=%s", "https://FILES.test:443/file/%s?for=%s#top",
 		"../file/%s?for=%s&name=ü", "//files.test/file/%s é?for=%s",
@@ -92,6 +93,7 @@ func (g inspector) withCookies(parameters string) *crawler {
 }
 
 func TestAffinity_ALoginKeepsItsExit(t *testing.T) {
+	t.Parallel()
 	for name, addExits := range kindsOfExits {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, loginSite)
@@ -138,6 +140,7 @@ func TestAffinity_ALoginWaitsForThePauseOfItsExit(t *testing.T) {
 }
 
 func TestAffinity_OtherRequestsRotate(t *testing.T) {
+	t.Parallel()
 	post := func(c *crawler) { c.do(http.MethodPost, "/login", nil) }
 	for name, c := range map[string]struct {
 		repeatable []string
@@ -175,6 +178,7 @@ func TestAffinity_OtherRequestsRotate(t *testing.T) {
 }
 
 func TestAffinity_ACookieThatEachResponseRenewsKeepsItsExitUnlessItIsALoadBalancers(t *testing.T) {
+	t.Parallel()
 	for names, exits := range map[string]int{
 		"AWSALB AWSALBCORS AWSALBAPP-0 __cf_bm BIGipServerpool ARRAffinitySameSite": 2,
 		"_shop_session":             1,

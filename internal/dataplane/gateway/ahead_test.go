@@ -149,6 +149,7 @@ func TestAhead_AConnectionIsNotTakenOnceItsExitIsBanned(t *testing.T) {
 }
 
 func TestAhead_ASiteWithAShortIdleTimeoutLosesNoPage(t *testing.T) {
+	t.Parallel()
 	for name, lastWords := range map[string]string{"it closes": "", "it sends a 408": requestTimeout} {
 		t.Run(name+" as the request arrives", func(t *testing.T) {
 			s := newClosingSite(t, func(*http.Request) string { return lastWords })
@@ -177,6 +178,7 @@ func TestAhead_ASiteWithAShortIdleTimeoutLosesNoPage(t *testing.T) {
 }
 
 func TestAhead_AWaitingConnectionIsClosed(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(s *closingSite, exit string){
 		"when the gateway stops":       func(s *closingSite, _ string) { s.stop() },
 		"when all connections are cut": func(s *closingSite, _ string) { s.CutAll() },

@@ -33,6 +33,7 @@ func blockAfter(requests int) func(http.ResponseWriter, visit) {
 }
 
 func TestBlocks_ACrawlGetsEveryPageWhenAllExitsAreBannedAtOnce(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		parameters, cookie string
 		limit              int32
@@ -77,6 +78,7 @@ func TestBlocks_ACrawlGetsEveryPageWhenAllExitsAreBannedAtOnce(t *testing.T) {
 }
 
 func TestBlocks_WhatASiteServesToBannedAddressesTooHidesNoBan(t *testing.T) {
+	t.Parallel()
 	for path, field := range map[string][2]string{
 		"/favicon.ico": {"Server", "shop"}, "/logo": {"Content-Type", "image/png"}, "/cached": {"Age", "5"},
 	} {
@@ -125,6 +127,7 @@ func TestBlocks_ACaptchaInACompressedBodyIsRetriedAndOtherBodiesArriveAsSent(t *
 }
 
 func TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		size             int
 		parameters, want string
@@ -201,6 +204,7 @@ func TestBlocks_AControlHasTheHeadersOfTheBlockedRequestButNoSecretsAndNoOtherPr
 }
 
 func TestBlocks_RequestsThatMayNotBeRepeatedReachTheSiteOnce(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		method, body, parameters string
 		maxTries                 int
@@ -284,6 +288,7 @@ func TestBlocks_ABanCutsNoResponseThatIsUnderWay(t *testing.T) {
 }
 
 func TestBlocks_AResetOrSilenceIsRetriedElsewhereAndBansNothing(t *testing.T) {
+	t.Parallel()
 	for name, misbehave := range map[string]func(visit){
 		"reset":   func(visit) { panic(http.ErrAbortHandler) },
 		"silence": func(v visit) { <-v.Context().Done() },

@@ -11,6 +11,7 @@ import (
 )
 
 func TestBroadCrawl_ARequestThatCannotChangeItsExitCostsOthersNoPage(t *testing.T) {
+	t.Parallel()
 	for name, send := range map[string]func(g inspector) got{
 		"a strict session": func(g inspector) got { return g.crawler(",session=s,strict=true").get("/first") },
 		"a session that has had a page": func(g inspector) got {

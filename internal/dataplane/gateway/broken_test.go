@@ -25,6 +25,7 @@ func breakOff(w http.ResponseWriter) {
 }
 
 func TestBroken_APageThatBreaksOffIsFetchedAgain(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ name, parameters, length string }{
 		{name: "chunked"},
 		{name: "with a length", length: "5"},
@@ -88,6 +89,7 @@ func TestBroken_ASessionMovesWhenItsProxyDiesDuringARequest(t *testing.T) {
 }
 
 func TestBroken_ARequestWhoseProxyIsDeadWaitsForAnother(t *testing.T) {
+	t.Parallel()
 	for name, parameters := range map[string]string{"alone": "", "in a session": ",session=s"} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, echoExit)

@@ -34,6 +34,7 @@ func TestBrowsers_ABrowserWithoutASessionIsToldAndStillUsesAllExits(t *testing.T
 }
 
 func TestBrowsers_OtherClientsAreNotToldToUseASession(t *testing.T) {
+	t.Parallel()
 	for name, crawl := range map[string]func(inspector){
 		"a browser with a session":  func(g inspector) { browse(g.withCookies(",session=s"), 3) },
 		"a browser on one exit":     func(g inspector) { browse(g.withCookies(",name=a"), 3) },

@@ -62,6 +62,7 @@ func (r *rig) exhaust(spec *budget.Spec, download func() *http.Response, gateway
 }
 
 func TestBudget_CountsWhatTheVendorCounts(t *testing.T) {
+	t.Parallel()
 	for name, fetch := range map[string]func(g inspector){
 		"tunnels": func(g inspector) {
 			text(g.openPlain("").ask(http.MethodGet, "/", "Host: shop.test\r\nConnection: close\r\n"))

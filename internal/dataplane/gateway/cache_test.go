@@ -130,6 +130,7 @@ func (r *rig) awaitBill(isWanted func(client.UsageCost) bool) {
 }
 
 func TestCache_FetchesAScriptOnceAndCountsWhatThatSaves(t *testing.T) {
+	t.Parallel()
 	for name, words := range map[string][2]string{
 		"stored by HTTP/1.1": {"", ",mirror"}, "stored by HTTP/2": {",mirror", ""},
 	} {
@@ -155,6 +156,7 @@ func TestCache_FetchesAScriptOnceAndCountsWhatThatSaves(t *testing.T) {
 }
 
 func TestCache_RevalidatesThroughEachSessionsOwnExitAndCountsWhatThatSaves(t *testing.T) {
+	t.Parallel()
 	for _, words := range []string{",cache", ",cache,mirror"} {
 		t.Run(words, func(t *testing.T) {
 			w := newWeb(t, serveValidated)
@@ -340,6 +342,7 @@ func TestCache_SharesNothingBetweenPrincipalsOrSelectors(t *testing.T) {
 }
 
 func TestCache_TokensAndSitesApplyBeforeItInAnOpenTunnel(t *testing.T) {
+	t.Parallel()
 	for want, change := range map[string]func(*web){
 		"403 invalid_credentials":  func(w *web) { w.setTeam(nil) },
 		notAllowed:                 func(w *web) { w.limitTeam("other.test", "") },

@@ -33,6 +33,7 @@ import (
 const untrusted = "502 tls_certificate_error"
 
 func TestCertificates_SitesThatABrowserOpensAreServed(t *testing.T) {
+	t.Parallel()
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -100,6 +101,7 @@ func (w *tlsWeb) withNegativeSerial() certified {
 }
 
 func TestCertificates_SitesThatABrowserWarnsOfAreRejected(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]func(*tlsWeb) *tls.Config{
 		"expired": func(w *tlsWeb) *tls.Config {
 			return presenting(w.issue("shop.test", w.root, expired, linksTo("http://ca.test/")))
@@ -182,6 +184,7 @@ func (s *opensslSite) renegotiate() bool {
 }
 
 func TestCertificates_ASiteMayRenegotiateButNotWithoutEnd(t *testing.T) {
+	t.Parallel()
 	for name, mirror := range map[string]bool{"inspect": false, "mirror": true} {
 		t.Run(name, func(t *testing.T) { testRenegotiations(t, mirror) })
 	}
@@ -218,6 +221,7 @@ func testRenegotiations(t *testing.T, mirror bool) {
 }
 
 func TestIntermediates_AreFetchedOnceThroughTheExit(t *testing.T) {
+	t.Parallel()
 	for name, encode := range map[string]func(*tlsWeb, certified) []byte{
 		"DER": func(_ *tlsWeb, c certified) []byte { return c.Raw },
 		"PEM": func(_ *tlsWeb, c certified) []byte { return c.pem() },
@@ -273,6 +277,7 @@ func TestIntermediates_ReplaceAnExpiredOneAndCountInTheUsage(t *testing.T) {
 }
 
 func TestIntermediates_ABadLinkIsRefusedWithinBounds(t *testing.T) {
+	t.Parallel()
 	// The exit leads every address to the test's own server, which would deliver the right
 	// certificate at /ca.
 	for name, c := range map[string]struct {

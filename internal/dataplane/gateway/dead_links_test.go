@@ -68,6 +68,7 @@ func (w *web) awaitDoubt(name string) {
 }
 
 func TestDeadLink_FailsAfterFewTriesAndIsNoPage(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		status                   int
 		parameters, scheme, want string
@@ -130,6 +131,7 @@ func TestDeadLink_A404IsAPageOnceTheHostHasWorked(t *testing.T) {
 }
 
 func TestDeadLink_ASiteThatRestartsAsTheCrawlBeginsGivesItsPage(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		address, parameters string
 		status              int
@@ -162,6 +164,7 @@ func TestDeadLink_AFlakyProxyGetsTheFirstPageOfAHost(t *testing.T) {
 }
 
 func TestDeadLink_ARequestOutlastsTheRenewalOfAList(t *testing.T) {
+	t.Parallel()
 	for name, earlierHosts := range map[string]int{"as the crawl begins": 0, "in a broad crawl": 10} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, closeAfterPage)

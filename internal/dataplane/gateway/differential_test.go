@@ -23,7 +23,7 @@ import (
 
 // TestDifferential has curl make the same exchanges through a tunnel and with inspection.
 // DIFFERENTIAL_SEEDS sets how many mixes it tries.
-func TestDifferential(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestDifferential(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {

@@ -56,6 +56,7 @@ func errorPage(head, body string) string {
 }
 
 func TestEcho_AnErrorPageDoesNotShowTheProxysPassword(t *testing.T) {
+	t.Parallel()
 	encode := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
@@ -91,6 +92,7 @@ func TestEcho_AnErrorPageDoesNotShowTheProxysPassword(t *testing.T) {
 }
 
 func TestEcho_ASitesPageStaysAsItIs(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ password, status, body string }{
 		"a short password":  {"1", "404 Gone Fishing", "page 1 of alice:12"},
 		"a common password": {"password", "404 Gone Fishing", "Forgot your password?"},

@@ -10,6 +10,7 @@ import (
 )
 
 func TestBlocks_AServerErrorDoesNotShowThatAnExitWorks(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{500, 502, 503, 504, 522} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
@@ -39,6 +40,7 @@ func TestBlocks_AServerErrorDoesNotShowThatAnExitWorks(t *testing.T) {
 }
 
 func TestBlocks_OnlyAGETWithoutSecretsIsSentAgainAfterItHasSucceededElsewhere(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		method, field string
 		repeated      bool

@@ -46,6 +46,7 @@ func TestExpect_ReadsTheWholeHeldBody(t *testing.T) {
 }
 
 func TestExpect_ATextThatNoPageHasHadBlamesNoExit(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ prefix, controlPath string }{
 		"every page": {}, "below a path": {prefix: "/page/"}, "with a controlPath": {controlPath: "/"},
 	} {

@@ -53,6 +53,7 @@ func (g inspector) uninspected(parameters string) *crawler {
 }
 
 func TestFamily_IPv6ExitsLoseNoRequestAndSendNoneToTheVendor(t *testing.T) {
+	t.Parallel()
 	for _, explains := range []bool{true, false} {
 		for _, kind := range []struct{ scheme, parameters string }{
 			{"http", ""},
@@ -88,6 +89,7 @@ func TestFamily_IPv6ExitsLoseNoRequestAndSendNoneToTheVendor(t *testing.T) {
 }
 
 func TestFamily_ASessionMovesToAnExitThatHasARoute(t *testing.T) {
+	t.Parallel()
 	for _, scheme := range []string{"http", "https"} {
 		t.Run(scheme, func(t *testing.T) {
 			w := newWeb(t, func(http.ResponseWriter, visit) {})

@@ -14,6 +14,7 @@ import (
 )
 
 func TestFlaky_FailedConnectionsOfTheOnlyProxyAreNotBlamedOnTheSite(t *testing.T) {
+	t.Parallel()
 	for name, refuse := range map[string]func(net.Conn){
 		"502": refuseWith(http.StatusBadGateway), "closing": refuseByClosing,
 	} {
@@ -135,6 +136,7 @@ func rejectAfter(pages, status int) func(http.ResponseWriter, visit) {
 }
 
 func TestRotation_AListedEndpointThatRotatesIsFound(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		parameters string
 		status     int
@@ -154,6 +156,7 @@ func TestRotation_AListedEndpointThatRotatesIsFound(t *testing.T) {
 }
 
 func TestRotation_AFixedProxyPaysFewRejectionsAndALongListNone(t *testing.T) {
+	t.Parallel()
 	for entries, most := range map[int]int{1: 9, 6: 3} {
 		t.Run(fmt.Sprint(entries, " entries"), func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {

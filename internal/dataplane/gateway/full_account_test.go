@@ -55,7 +55,7 @@ func (g inspector) fetchFromHosts(scheme string, from, to int) {
 	}
 }
 
-func TestFullAccount_NoPageIsLostAndProbesHaveRoom(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestFullAccount_NoPageIsLostAndProbesHaveRoom(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		proxy, site string
@@ -100,7 +100,7 @@ func TestFullAccount_SparesOfAnotherEntryGiveWay(t *testing.T) {
 	}
 }
 
-func TestFullAccount_OtherRefusalsCloseNoIdleConnection(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestFullAccount_OtherRefusalsCloseNoIdleConnection(t *testing.T) {
 	t.Parallel()
 	twoInSixteen := func() func(int) bool {
 		var connections atomic.Int32

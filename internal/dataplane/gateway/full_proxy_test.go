@@ -107,7 +107,7 @@ func TestFullProxy_ABroadCrawlStaysBelowAHundredConnections(t *testing.T) {
 	w.want("refused connections", fmt.Sprint(vendor.refused.Load()), "0")
 }
 
-func TestFullProxy_IdleConnectionsGiveWayAndNobodyIsBlamed(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestFullProxy_IdleConnectionsGiveWayAndNobodyIsBlamed(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		proxy, site string
@@ -151,7 +151,7 @@ func TestFullProxy_IdleConnectionsGiveWayToOneThatWaits(t *testing.T) {
 	}
 }
 
-func TestFullProxy_APlainCrawlSurvivesRefusalsThatLookLikeTheSites(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestFullProxy_APlainCrawlSurvivesRefusalsThatLookLikeTheSites(t *testing.T) {
 	t.Parallel()
 	for name, refuse := range map[string]func(net.Conn){
 		"closing": refuseByClosing, "429": refuseWith(http.StatusTooManyRequests),

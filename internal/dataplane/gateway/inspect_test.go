@@ -30,6 +30,7 @@ import (
 func echoExit(w http.ResponseWriter, v visit) { io.WriteString(w, v.exit) }
 
 func TestInspect_RotatesEachRequestAndReusesOneConnectionPerExit(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ client, site string }{
 		{"http", "https"},
 		{"socks5", "https"},
@@ -225,6 +226,7 @@ func TestInspect_KeepsMessagesAsTheyAre(t *testing.T) {
 }
 
 func TestInspect_StreamsEventsOneByOneDespiteABodyRule(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"text/event-stream", "text/plain", "text/html"} {
 		t.Run(kind, func(t *testing.T) {
 			received := make(chan struct{})

@@ -10,6 +10,7 @@ import (
 )
 
 func TestInterim_EarlyHintsPreventNoRetryAndAreNotRepeated(t *testing.T) {
+	t.Parallel()
 	for failure, fail := range map[string]func(http.ResponseWriter){
 		"403":     func(w http.ResponseWriter) { w.WriteHeader(http.StatusForbidden) },
 		"502":     func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },

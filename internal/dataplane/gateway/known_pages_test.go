@@ -79,6 +79,7 @@ func TestKnownPages_AClientGetsAllOf200PagesPastEachDefence(t *testing.T) {
 }
 
 func TestKnownPages_AnubisIsOnlyMarked(t *testing.T) {
+	t.Parallel()
 	for _, p := range sitetest.Pages {
 		if p.Defence != "Anubis" {
 			continue

@@ -18,6 +18,7 @@ import (
 
 // aiohttp gives up a request in this way.
 func TestLeaving_AClientThatClosesOnlyItsTLSGetsNoTurnAndNoPage(t *testing.T) {
+	t.Parallel()
 	for name, version := range map[string]uint16{"TLS 1.2": tls.VersionTLS12, "TLS 1.3": tls.VersionTLS13} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, echoExit)
@@ -37,6 +38,7 @@ func TestLeaving_AClientThatClosesOnlyItsTLSGetsNoTurnAndNoPage(t *testing.T) {
 }
 
 func TestLeaving_AClientThatClosesAFileHasFailedOnlyIfItMayHaveTimedOut(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		after        time.Duration
 		asksForRange bool

@@ -78,6 +78,7 @@ func TestMemory_APageIsPassedOnWhileThereIsStillRoomForRequests(t *testing.T) {
 }
 
 func TestMemory_ARequestWaitsUntilAnotherHasEnded(t *testing.T) {
+	t.Parallel()
 	onEveryPath(t, func(t *testing.T, p path) {
 		w, finish := newStallingWeb(t)
 		g, _ := w.startStoppedInspector(roomForOneRequest)
@@ -94,6 +95,7 @@ func TestMemory_ARequestWaitsUntilAnotherHasEnded(t *testing.T) {
 }
 
 func TestMemory_AWaitingRequestEndsWhenItsClientLeaves(t *testing.T) {
+	t.Parallel()
 	onEveryPath(t, func(t *testing.T, p path) {
 		w, _ := newStallingWeb(t)
 		g := w.startInspector(roomForOneRequest)

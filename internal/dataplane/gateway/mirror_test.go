@@ -109,6 +109,7 @@ func TestMirror_AFallbackIsRememberedForOneExitAndThenForOnePrincipal(t *testing
 }
 
 func TestMirror_AFirewallOrABanDowngradesNothing(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		block  func(net.Conn)
 		hellos string
@@ -145,6 +146,7 @@ func TestMirror_AFirewallOrABanDowngradesNothing(t *testing.T) {
 }
 
 func TestMirror_BothHandshakesVerifyTheSite(t *testing.T) {
+	t.Parallel()
 	for hellos, check := range map[string]func(string, net.Conn) error{"copy": acceptAll, "copy own": rejectCopies} {
 		t.Run(hellos, func(t *testing.T) {
 			w := newTLSWeb(t, echoExit)

@@ -71,6 +71,7 @@ func (w *web) awaitDiagnosis(text string) (listed string) {
 }
 
 func TestOnlyHTTP2_BlamesNoExitAndSuggestsMirror(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ sign, want string }{
 		{"alert", "502 http2_required"},
 		{"frames", "502 http2_required"},
@@ -104,6 +105,7 @@ func TestOnlyHTTP2_BlamesNoExitAndSuggestsMirror(t *testing.T) {
 }
 
 func TestRefusalOfEveryExit_SuggestsMirrorOnlyWhereItChangesSomething(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		parameters, address string
 		suggested           bool

@@ -98,6 +98,7 @@ func TestPace_EachPrincipalWaitsInItsOwnLine(t *testing.T) {
 }
 
 func TestPace_OnlyWaitingForAnExitIsLoadAndAClientThatLeavesGivesUpItsPlace(t *testing.T) {
+	t.Parallel()
 	slow := site.Rate{Count: 1, Seconds: 50}
 	for name, c := range map[string]struct {
 		limit site.RateLimit

@@ -16,6 +16,7 @@ import (
 )
 
 func TestPin_SendsOnceThroughOneProxyAndTeachesNothing(t *testing.T) {
+	t.Parallel()
 	for name, limit := range map[string]int32{"uncapped": 0, "capped": 1} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {

@@ -15,6 +15,7 @@ import (
 )
 
 func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {
+	t.Parallel()
 	const repeated, once = "200 2", "429 1 rate_limited"
 	for name, c := range map[string]struct {
 		method, path, namespace string

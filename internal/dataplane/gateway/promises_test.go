@@ -72,6 +72,7 @@ func (s lateSite) delay() {
 }
 
 func TestPromises_ASlowResponseCostsNoBatchAndNoLink(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		path   func(n int) string
 		header http.Header
@@ -151,6 +152,7 @@ func TestPromises_TheErrorOfASecondTryDoesNotBeatTheFirst(t *testing.T) {
 }
 
 func TestPromises_NoControlTakesABatch(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		cookie, controlPath string
 		// batchesBefore is how many batches the client has when it meets a 403.

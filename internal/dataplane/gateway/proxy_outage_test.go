@@ -10,6 +10,7 @@ import (
 )
 
 func TestProxyOutage_ARequestOutlastsRefusalsOfItsTunnel(t *testing.T) {
+	t.Parallel()
 	const refusals = 4 // more than the tries of one round
 	for _, refusal := range []string{"403 Forbidden", "302 Found\r\nLocation: http://portal.test/"} {
 		t.Run(refusal[:3], func(t *testing.T) {

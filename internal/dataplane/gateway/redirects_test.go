@@ -65,6 +65,7 @@ func TestRedirect_ItsTargetKeepsItsExitUntilItIsRequested(t *testing.T) {
 }
 
 func TestRedirect_APopularTargetDoesNotStayOnOneExit(t *testing.T) {
+	t.Parallel()
 	// Each visit requests these paths in turn. All but the last are redirected to the next.
 	for name, paths := range map[string][]string{
 		"the target of many URLs":          {"/old", "/popular"},

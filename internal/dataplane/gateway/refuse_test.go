@@ -46,6 +46,7 @@ func TestRefuse_AllNeedsNoInspection(t *testing.T) {
 }
 
 func TestRefuse_TakesOnlyTheExitsOfItsNamespace(t *testing.T) {
+	t.Parallel()
 	for name, limit := range map[string]int32{"uncapped": 0, "capped": 4} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, echoExit)

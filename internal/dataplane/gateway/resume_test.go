@@ -53,6 +53,7 @@ func largeFile(version int) string {
 }
 
 func TestResume_AHeldFileThatCannotBeResumedArrivesWhole(t *testing.T) {
+	t.Parallel()
 	older, newer := longPage(1), longPage(2)+"more"
 	for name, c := range map[string]struct {
 		later    func(http.ResponseWriter, visit)
@@ -102,6 +103,7 @@ func TestResume_AHeldFileThatCannotBeResumedArrivesWhole(t *testing.T) {
 }
 
 func TestResume_ANewVersionThatBreaksOffIsCompletedToo(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ tag, tries string }{
 		"by resuming":  {`"2"`, "http_response_incomplete, resumed http_response_incomplete, resumed ok: ok"},
 		"by repeating": {`W/"2"`, "http_response_incomplete, resumed http_response_incomplete, ok: ok"},
@@ -128,6 +130,7 @@ func TestResume_ANewVersionThatBreaksOffIsCompletedToo(t *testing.T) {
 }
 
 func TestResume_AStatedMaxTriesBoundsAllFruitlessRequests(t *testing.T) {
+	t.Parallel()
 	for name, respond := range map[string]func(w http.ResponseWriter, v visit, n int){
 		"each response is a new version": func(w http.ResponseWriter, v visit, n int) {
 			serveFile(cutAfter(70_000, w), v, fmt.Sprintf(`"%d"`, n), longPage(n))
@@ -166,6 +169,7 @@ func TestResume_AStatedMaxTriesBoundsAllFruitlessRequests(t *testing.T) {
 }
 
 func TestResume_ABodyThatIsAlwaysCutArrivesDespiteAStatedMaxTries(t *testing.T) {
+	t.Parallel()
 	file := largeFile(1)[:1_500_000]
 	for _, kind := range []string{"application/json", "text/html"} {
 		t.Run(kind, func(t *testing.T) {
@@ -247,6 +251,7 @@ func TestResume_AHeldFileThatFallsSilentIsReplacedByANewVersion(t *testing.T) {
 }
 
 func TestResume_AFileSurvivesMoreCutsThanMaxTries(t *testing.T) {
+	t.Parallel()
 	file := longPage(1) + longPage(2) + longPage(3)
 	onEveryPath(t, func(t *testing.T, p path) {
 		w := newWeb(t, func(w http.ResponseWriter, v visit) { serveFile(cutAfter(80_000, w), v, `"1"`, file) })
@@ -267,6 +272,7 @@ func TestResume_AFileSurvivesMoreCutsThanMaxTries(t *testing.T) {
 }
 
 func TestResume_NeverJoinsWhatDoesNotFit(t *testing.T) {
+	t.Parallel()
 	file := largeFile(1)
 	for name, rest := range map[string]func(http.ResponseWriter, visit){
 		"a new version": func(w http.ResponseWriter, v visit) { serveFile(w, v, `"2"`, largeFile(2)) },
@@ -294,6 +300,7 @@ func TestResume_NeverJoinsWhatDoesNotFit(t *testing.T) {
 }
 
 func TestResume_ContinuesAFileThatFallsSilent(t *testing.T) {
+	t.Parallel()
 	for name, parameters := range map[string]string{"beside the first try": "", "after it in a session": ",session=s"} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {

@@ -65,6 +65,7 @@ func TestRobots_AreFetchedOnceForEachHostAndObeyed(t *testing.T) {
 }
 
 func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
+	t.Parallel()
 	const obeyed, missing, unavailable = "200 403", "200 200", "503 503"
 	// The file is compressed in advance, because under the race detector that can take longer than
 	// a request waits for it.

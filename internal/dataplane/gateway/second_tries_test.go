@@ -19,6 +19,7 @@ import (
 )
 
 func TestSecondTries_OvertakeASilentTry(t *testing.T) {
+	t.Parallel()
 	onEveryPath(t, func(t *testing.T, p path) {
 		var silent atomic.Bool
 		w := newWeb(t, func(w http.ResponseWriter, v visit) {
@@ -145,6 +146,7 @@ func TestSecondTries_SpareTheRequestsThatADuplicateCouldBreak(t *testing.T) {
 }
 
 func TestSecondTries_RaceAConnectionThatHangs(t *testing.T) {
+	t.Parallel()
 	for name, send := range map[string]func(inspector) string{
 		"a POST": func(g inspector) string {
 			return g.crawler("").do("POST", "/", strings.NewReader(longPage(1))).body

@@ -42,6 +42,7 @@ func closing(rw http.ResponseWriter, v visit) {
 }
 
 func TestSession_StaysAndPaysNothingWhenItsProxyRefusesSomeConnections(t *testing.T) {
+	t.Parallel()
 	for name, response := range refusals {
 		for _, parameters := range []string{",session=s", ",session=s,strict=true"} {
 			t.Run(name+parameters, func(t *testing.T) {
@@ -63,6 +64,7 @@ func TestSession_StaysAndPaysNothingWhenItsProxyRefusesSomeConnections(t *testin
 }
 
 func TestSession_LosesNoScriptOfAnotherSiteToARefusedConnection(t *testing.T) {
+	t.Parallel()
 	for _, parameters := range []string{"", ",session=s"} {
 		t.Run("parameters"+parameters, func(t *testing.T) {
 			w := newWeb(t, echoExit)
@@ -91,6 +93,7 @@ func (w *web) forbidHost(name, host, response string) {
 }
 
 func TestSession_MovesOnlyForAHostOfItsOwnSite(t *testing.T) {
+	t.Parallel()
 	for name, response := range map[string]string{
 		"403": "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n", "502": refusals["502"], "a close": "",
 	} {
@@ -111,6 +114,7 @@ func TestSession_MovesOnlyForAHostOfItsOwnSite(t *testing.T) {
 }
 
 func TestSession_IsToldOfEachMoveWithItsCause(t *testing.T) {
+	t.Parallel()
 	for cause, spoil := range map[gatewayapi.MoveCause]func(w *web, name string){
 		gatewayapi.MovedCooldown: func(w *web, name string) { w.ban(name, "shop.test") },
 		gatewayapi.MovedGone:     func(w *web, name string) { w.fleet.Remove(key(name), name) },
@@ -241,6 +245,7 @@ func (w *web) conclusions() (all []string) {
 
 // The gateway's clock stands still, so a request that is held for a pause never ends.
 func TestSession_TheRefusalOfAnOldCookieGoesToTheClientAndShowsNoLimit(t *testing.T) {
+	t.Parallel()
 	for name, parameters := range map[string]string{"a session": ",session=s", "a login": ""} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, tiedCookieSite)
@@ -318,6 +323,7 @@ func TestSession_IsNotPutOnAProxyThatHasJustFailed(t *testing.T) {
 }
 
 func TestSession_ASilentConnectionCostsNoStyleSheetAndNoPage(t *testing.T) {
+	t.Parallel()
 	const part = 128<<10 + 1 // its last byte takes another block of the gateway's memory
 	styleOf := func(site string) http.Header {
 		return http.Header{"Sec-Fetch-Dest": {"style"}, "Sec-Fetch-Site": {site}}

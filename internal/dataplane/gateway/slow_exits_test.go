@@ -47,6 +47,7 @@ func sharesOf(pages int, fetch func(n int) got) map[string]int {
 }
 
 func TestSlowExits_TheHeavyPagesOfOneUserMakeNoExitSlow(t *testing.T) {
+	t.Parallel()
 	for name, parameters := range map[string]string{"a login": "", "a session": ",session=s"} {
 		t.Run(name, func(t *testing.T) {
 			g := startWithSlowResponses(t, func(v visit) bool { return strings.HasPrefix(v.URL.Path, "/report/") })

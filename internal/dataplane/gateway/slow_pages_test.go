@@ -103,6 +103,7 @@ func forEachSlowPage(t *testing.T, f func(*testing.T, *slowPage)) {
 }
 
 func TestSlowPages_APageThatBreaksAfterItWasPassedOnArrivesWhole(t *testing.T) {
+	t.Parallel()
 	forEachSlowPage(t, func(t *testing.T, p *slowPage) {
 		p.later = 1
 		w, g, _, result := p.fetchAndBreak(t)
@@ -117,6 +118,7 @@ func TestSlowPages_APageThatBreaksAfterItWasPassedOnArrivesWhole(t *testing.T) {
 }
 
 func TestSlowPages_APageThatHasChangedEndsWithAnError(t *testing.T) {
+	t.Parallel()
 	forEachSlowPage(t, func(t *testing.T, p *slowPage) {
 		p.later = 2
 		w, _, stopped, result := p.fetchAndBreak(t)

@@ -174,7 +174,7 @@ func (f *front) wantNoBlame() {
 	}
 }
 
-func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) {
 	t.Parallel()
 	for _, scheme := range []string{"http", "https", "socks5"} {
 		t.Run(scheme, func(t *testing.T) {
@@ -208,7 +208,7 @@ func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) { 
 	}
 }
 
-func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) {
 	t.Parallel()
 	respond := func(status int) func(net.Conn) {
 		return func(c net.Conn) {
@@ -246,7 +246,7 @@ func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) { //nolint:
 	})
 }
 
-func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) {
 	t.Parallel()
 	changing := func(change func(*fleet.Proxy)) func(*front) {
 		return func(f *front) { f.put(f.fleet.Get(key("vendor")), change) }
@@ -272,7 +272,7 @@ func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) { //noli
 	}
 }
 
-func TestSpares_AreNotOpenedWhereTheyWouldCostMoreThanTheySave(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestSpares_AreNotOpenedWhereTheyWouldCostMoreThanTheySave(t *testing.T) {
 	t.Parallel()
 	const requests = 10
 

@@ -109,6 +109,7 @@ func TestStreams_AClientThatPausesItsDownloadSharesNoConnectionWithAnother(t *te
 }
 
 func TestStreams_AnUploadThatTheSiteRefusesHalfwayIsSentAgain(t *testing.T) {
+	t.Parallel()
 	content := make([]byte, 1_200_000)
 	rand.NewChaCha8([32]byte{}).Read(content)
 	for name, length := range map[string]int64{"a known length": int64(len(content)), "an unknown length": -1} {
@@ -228,6 +229,7 @@ func TestStreams_JavaSends200RequestsAtOnce(t *testing.T) {
 }
 
 func TestStreams_OnlyABrowserIsKeptToSixConnectionsWithHTTP11(t *testing.T) {
+	t.Parallel()
 	const requests = 30
 	for name, c := range map[string]struct {
 		purpose     string

@@ -22,6 +22,7 @@ import (
 )
 
 func TestStreams_AClientThatCancelsOrLeavesBlamesNoExit(t *testing.T) {
+	t.Parallel()
 	for name, giveUp := range map[string]func(c frames, id uint32){
 		"it resets the stream":   func(c frames, id uint32) { c.WriteRSTStream(id, framing.ErrCodeCancel) },
 		"it ends the connection": func(c frames, _ uint32) { c.WriteWindowUpdate(0, 1<<31-1) },

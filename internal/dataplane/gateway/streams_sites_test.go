@@ -288,6 +288,7 @@ func TestStreams_ARefusedStreamIsSentAgain(t *testing.T) {
 }
 
 func TestStreams_TheRefusalOfAnUploadThatIsTooLargeToKeepReachesTheClient(t *testing.T) {
+	t.Parallel()
 	for _, code := range []framing.ErrCode{framing.ErrCodeRefusedStream, framing.ErrCodeHTTP11Required} {
 		t.Run(code.String(), func(t *testing.T) {
 			w := newFrameWeb(t, func(site frames, request *framing.MetaHeadersFrame, _ string) {
@@ -322,6 +323,7 @@ func TestStreams_APostThatTheSiteMayHaveProcessedIsNotSentAgain(t *testing.T) {
 }
 
 func TestStreams_ASiteMayRequireHTTP11(t *testing.T) {
+	t.Parallel()
 	for name, demand := range map[string]func(frames, uint32){
 		"for a stream":     func(site frames, id uint32) { site.WriteRSTStream(id, framing.ErrCodeHTTP11Required) },
 		"for a connection": func(site frames, _ uint32) { site.WriteGoAway(0, framing.ErrCodeHTTP11Required, nil) },

@@ -93,6 +93,7 @@ func versionsOfSites(t *testing.T, respond func(http.ResponseWriter, visit), f f
 }
 
 func TestStreams_CarryBodiesOfAnySizeInBothDirections(t *testing.T) {
+	t.Parallel()
 	echo := func(w http.ResponseWriter, v visit) {
 		body, _ := io.ReadAll(v.Body)
 		if v.ContentLength >= 0 {
@@ -124,6 +125,7 @@ func TestStreams_CarryBodiesOfAnySizeInBothDirections(t *testing.T) {
 }
 
 func TestStreams_CarryTrailersHintsAndCookies(t *testing.T) {
+	t.Parallel()
 	respond := func(w http.ResponseWriter, v visit) {
 		io.Copy(io.Discard, v.Body)
 		w.Header().Set("Link", "</a.css>; rel=preload")
@@ -182,6 +184,7 @@ func TestStreams_CarryAConversation(t *testing.T) {
 }
 
 func TestStreams_ResponsesWithoutABodyAndBrokenOnes(t *testing.T) {
+	t.Parallel()
 	respond := func(w http.ResponseWriter, v visit) {
 		w.Header().Set("Content-Length", "100000")
 		switch v.URL.Path {

@@ -52,6 +52,7 @@ func (w *web) exitsOf(host string) int {
 
 // The gateway's clock stands still, so a request that is held never ends.
 func TestSubresources_AreNotHeldForAPauseAndStayInTheirTier(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		status     int
 		parameters string
@@ -89,6 +90,7 @@ func TestSubresources_AreNotHeldForAPauseAndStayInTheirTier(t *testing.T) {
 }
 
 func TestSubresources_BanNothingAndMoveNoSession(t *testing.T) {
+	t.Parallel()
 	for name, fields := range map[string][]string{"403": nil, "a challenge": {"Cf-Mitigated", "challenge"}} {
 		t.Run(name, func(t *testing.T) {
 			forbid := rejectImages(0, http.StatusForbidden, fields...)

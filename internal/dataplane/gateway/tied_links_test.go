@@ -17,6 +17,7 @@ func signedLink(exit string, n int) string {
 }
 
 func TestTiedLinks_StayOnTheExitThatHasGotTheirPlaylist(t *testing.T) {
+	t.Parallel()
 	const links = 20
 	for name, addExits := range kindsOfExits {
 		for _, scheme := range []string{"http", "https"} {

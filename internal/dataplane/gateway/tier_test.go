@@ -88,6 +88,7 @@ func TestTiers_ALoneSessionMovesUpFromAPoolThatTheSiteBlocks(t *testing.T) {
 }
 
 func TestTiers_ANewSessionReturnsIfTheVendorIsRefusedToo(t *testing.T) {
+	t.Parallel()
 	for name, otherHosts := range map[string]int{"one site": 0, "a broad crawl": 8} {
 		t.Run(name, func(t *testing.T) {
 			w, _ := newTiers(t, func(v visit) int {
@@ -171,6 +172,7 @@ func TestTiers_AForbiddenURLGetsOneTryAndProvesNothingAboutTheVendor(t *testing.
 }
 
 func TestTiers_AForbiddenRobotsFileSendsNoPageToTheVendor(t *testing.T) {
+	t.Parallel()
 	for name, status := range map[string]func(visit) int{
 		"for everyone": func(v visit) int { return forbidIf(v.URL.Path == "/robots.txt") },
 		"for the pool": func(v visit) int { return forbidIf(v.URL.Path == "/robots.txt" && !v.paid()) },
@@ -253,6 +255,7 @@ func TestTiers_APausedExitIsWaitedForUnlessTheWaitWouldRunOut(t *testing.T) {
 }
 
 func TestTiers_APacedRequestMovesUpOnlyIfMoreExitsHelp(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		limit site.RateLimit
 		want  string

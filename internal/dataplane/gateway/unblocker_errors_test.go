@@ -26,6 +26,7 @@ func withZytesField(status int, errorType string) func(http.ResponseWriter, visi
 }
 
 func TestUnblocker_OnlyItsOwnErrorsAreFreeAndEveryTryIsShown(t *testing.T) {
+	t.Parallel()
 	zyte := func(w *web) *v1alpha1.Rotating { return w.preset("zyte") }
 	stored := func(*web) *v1alpha1.Rotating {
 		own := v1alpha1.VendorMatch{Header: &v1alpha1.HeaderMatch{Name: "Zyte-Error-Type"}}

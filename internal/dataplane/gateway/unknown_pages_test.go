@@ -66,6 +66,7 @@ func (g inspector) crawlerWithCookie(cookie string) *crawler {
 }
 
 func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
+	t.Parallel()
 	const holdOnRule = "<title>Hold on</title>"
 	holdOn := titledPage("Hold on", "We are checking your network")
 	compressed := func(w http.ResponseWriter, _ visit) {
@@ -140,6 +141,7 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 }
 
 func TestUnknownPage_OrdinarySitesCauseNoWarning(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		page   func(http.ResponseWriter, visit)
 		cookie string

@@ -79,6 +79,7 @@ func TestUsage_CountsOnceWhenResponsesToReportsAreLost(t *testing.T) {
 }
 
 func TestOperator_CallsThatFailAreCountedAndLoggedOnce(t *testing.T) {
+	t.Parallel()
 	for call, path := range map[string]string{
 		"report": gatewayapi.ReportPath, "pace": gatewayapi.PacePath, "lease": gatewayapi.LeasePath,
 	} {

@@ -22,6 +22,7 @@ func refusingOnePath(status int, fields http.Header) func(http.ResponseWriter, v
 }
 
 func TestVendorRefusal_ConcernsOneRequestWhichAHigherTierMayTake(t *testing.T) {
+	t.Parallel()
 	for words, respond := range map[string]func(http.ResponseWriter, visit){
 		`400 and "x-brd-error: (hidden) needs Premium permissions"`: refusingOnePath(http.StatusBadRequest, http.Header{
 			"X-Brd-Error-Code": {"premium"}, "X-Brd-Error": {"acme:secret needs Premium permissions"},
@@ -59,6 +60,7 @@ func TestVendorRefusal_ConcernsOneRequestWhichAHigherTierMayTake(t *testing.T) {
 
 // A request that waited for its vendor would outlast the test.
 func TestVendorRefusal_AHostThatIsAlwaysForbiddenFailsWithoutWaiting(t *testing.T) {
+	t.Parallel()
 	for refusal, want := range map[string]string{
 		"403 Forbidden": "502 upstream_refused",
 		restricted:      "502 site_prohibited",

@@ -127,6 +127,7 @@ func TestVendor_AReportWithoutASessionClosesOnlyTheReportersTunnels(t *testing.T
 }
 
 func TestVendor_ASessionMovesWhenItsIDEndsUnlessItIsStrict(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(w *web, v *vendor, old *tunnel, clock *clocktesting.FakeClock){
 		"it is reported": func(w *web, _ *vendor, old *tunnel, _ *clocktesting.FakeClock) {
 			w.must(w.client.ReportProxy(w.Context(), "ns", "vendor", client.Report{
@@ -241,6 +242,7 @@ func TestVendor_AnEndpointThatRotatesByItselfHasNoSessionsAndNoCooldowns(t *test
 }
 
 func TestVendor_ANewSessionDoesNotLeaveItsProxyForOneThatKeepsNoSessions(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{http.StatusInternalServerError, http.StatusServiceUnavailable, http.StatusForbidden} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {

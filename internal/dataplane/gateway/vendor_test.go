@@ -186,6 +186,7 @@ func eachKind(g inspector, parameters string, f func(kind string, fetch func() s
 }
 
 func TestVendor_AnErrorNamesTheReasonAndAnotherProxyIsTried(t *testing.T) {
+	t.Parallel()
 	for refusal, c := range map[string]struct {
 		response       string
 		tries, blocked int
@@ -250,6 +251,7 @@ func TestVendor_AnExhaustedAccountIsProbedAndItsVerdictIsPassedOn(t *testing.T) 
 }
 
 func TestVendor_AnExitThatFailsIsReplacedByAnotherID(t *testing.T) {
+	t.Parallel()
 	for name, refusal := range map[string]string{"a known error": noExit, "any other error": "502 Bad Gateway"} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, echoExit)

@@ -16,6 +16,7 @@ import (
 )
 
 func TestWholePages_ALongPageThatBreaksOffIsFetchedAgain(t *testing.T) {
+	t.Parallel()
 	onEveryPath(t, func(t *testing.T, p path) {
 		var versions atomic.Int32
 		w := newWeb(t, func(w http.ResponseWriter, _ visit) {
@@ -35,6 +36,7 @@ func TestWholePages_ALongPageThatBreaksOffIsFetchedAgain(t *testing.T) {
 }
 
 func TestWholePages_ABodyThatStaysBrokenCountsAsFailedAndIsBilled(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		site     site.Spec
 		requests int
@@ -83,6 +85,7 @@ func TestWholePages_ARequestWhoseClientHasLeftCountsAsFailed(t *testing.T) {
 
 // The gateway's clock stands still, so a body that is held never begins.
 func TestWholePages_StreamsAndLargeBodiesBeginBeforeTheyEnd(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ kind, beginning string }{
 		"an event stream":   {"text/event-stream", "data: 1\n\n"},
 		"JSON lines":        {"application/x-ndjson", "{}\n"},
