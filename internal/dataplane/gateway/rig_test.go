@@ -117,7 +117,7 @@ func newRig(t *testing.T, change ...func(*lease.Options)) *rig {
 		}
 		fmt.Fprint(w, req.Host, req.Header.Get("Proxy-Authorization"))
 	}))
-	t.Cleanup(r.site.Close)
+	r.Cleanup(r.site.Close)
 
 	ca, trusted := r.newCA()
 	r.ca.Store(ca)
@@ -127,6 +127,15 @@ func newRig(t *testing.T, change ...func(*lease.Options)) *rig {
 	r.startOperator(change...)
 	r.client, r.access = r.login(apiToken)
 	return r
+}
+
+// Cleanup is like that of testing.T, but lets go of f once it has run. Package testing keeps the
+// cleanups of parallel tests until the last test has ended, and with them every gateway and ledger.
+func (r *rig) Cleanup(f func()) {
+	r.T.Cleanup(func() {
+		f()
+		f = nil
+	})
 }
 
 func (r *rig) must(err error) {

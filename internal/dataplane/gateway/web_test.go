@@ -90,7 +90,7 @@ func newWeb(t *testing.T, respond func(http.ResponseWriter, visit)) *web {
 		} else {
 			go s.ServeTLS(l, "", "")
 		}
-		t.Cleanup(func() { s.Close() })
+		w.Cleanup(func() { s.Close() })
 		return l
 	}
 
