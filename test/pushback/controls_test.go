@@ -78,32 +78,9 @@ func TestRestsHarmNoCrawlOfAListThatIsNotBanned(t *testing.T) {
 	cases{
 		"forbidden URLs": of(20, func(*setup) model { return pages(oneInTen, forbidden) }, bounds{lost: 30, rejected: 75, took: 45 * time.Second}),
 		"chance":         of(20, func(s *setup) model { return byChance(s.random, 0.1, forbidden) }, bounds{lost: 6, rejected: 70, took: 45 * time.Second}),
+		"a limit":        of(10, func(*setup) model { return bucket(1, 2, forbidden) }, bounds{rejected: 120, took: 90 * time.Second}),
 		"a penalty":      of(10, func(*setup) model { return penalty(2, 10*time.Second, forbidden) }, bounds{rejected: 120, took: 150 * time.Second}),
 	}.run(t, unchanged)
-}
-
-// Before the gateway has found the limit, three exits can be rejected for the same page. If their
-// buckets refill in time for the control requests, the page looks forbidden and is lost. That
-// happens in about one crawl of 100 at a distant site, so the bound is on the total of many crawls.
-func TestRestsHarmNoCrawlOfAListWithALimit(t *testing.T) {
-	const repetitions = 6
-	var crawls, lost int
-	for range repetitions {
-		simulate(t, func(s *setup) check {
-			listOf(s, 10)
-			s.pages = 300
-			s.model = bucket(1, 2, forbidden)
-			return func(r *result) error {
-				crawls++
-				lost += r.pages - r.delivered
-				return bounds{lost: 5, rejected: 120, took: 90 * time.Second}.check(r)
-			}
-		})
-	}
-
-	if lost > (crawls-1)/2 {
-		t.Errorf("%d crawls lost %d pages, want less than half a page per crawl", crawls, lost)
-	}
 }
 
 func TestARestingExitIsUsedAgainWhenItIsNeeded(t *testing.T) {

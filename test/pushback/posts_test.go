@@ -43,17 +43,14 @@ func TestABanLosesNoRepeatablePost(t *testing.T) {
 	})
 }
 
-// These POSTs are not repeated, so each rejection loses a page. About one crawl in 400 at a distant
-// site loses slightly more than a quarter by chance, so that bound is on the total of the seeds.
 func TestABanOfOtherPostsReplacesTheExitsAndRepeatsNothing(t *testing.T) {
 	for name, ban := range bansOfQueries {
 		t.Run(name, func(t *testing.T) {
-			var asked, lost int
 			simulate(t, func(s *setup) check {
 				patient(s)
 				s.posts = true
 				b, arrived, twice := ban(s), map[int]bool{}, false
-				b.lost = 3 * s.pages / 10
+				b.lost = s.pages / 4
 				s.model = either(func(v *visit) *rejection {
 					twice = twice || v.page() >= 0 && arrived[v.page()]
 					arrived[v.page()] = true
@@ -64,15 +61,9 @@ func TestABanOfOtherPostsReplacesTheExitsAndRepeatsNothing(t *testing.T) {
 					if twice {
 						return errors.New("a POST has reached the site twice")
 					}
-					asked += r.pages
-					lost += r.pages - r.delivered
 					return b.check(r)
 				}
 			})
-
-			if lost > asked/4 {
-				t.Errorf("%d of %d pages were lost, want at most a quarter", lost, asked)
-			}
 		})
 	}
 }

@@ -28,11 +28,7 @@ func (l leaderChange) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // A gateway that has lost the rate would send its whole queue at once. The number of rejections
 // cannot show that, because a learned rate also keeps rising until it exceeds the limit.
-//
-// About one crawl in 200 sends few requests after the change, because the learned rate can fall by
-// chance just before it. That bound is therefore on the total of the seeds.
 func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
-	var crawls, asked int
 	simulate(t, func(s *setup) check {
 		const change, settled = time.Minute, 10 * time.Second
 		const moment, mostAtOnce = 100 * time.Millisecond, 6
@@ -42,7 +38,7 @@ func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 		s.newLeaderAfter = change
 
 		var began time.Time
-		atOnce, byMoment := 0, map[time.Duration]int{}
+		asked, atOnce, byMoment := 0, 0, map[time.Duration]int{}
 		limit := bucket(2, 2, status(http.StatusTooManyRequests))
 		s.model = func(v *visit) *rejection {
 			began = cmp.Or(began, v.now)
@@ -55,20 +51,12 @@ func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 		}
 
 		return func(r *result) error {
-			crawls++
-			if r.delivered < r.pages {
-				return fmt.Errorf("%d pages were lost, want none", r.pages-r.delivered)
-			}
-			if atOnce > mostAtOnce {
-				return fmt.Errorf("%d requests after the change came at once, want at most %d", atOnce, mostAtOnce)
+			if r.delivered < r.pages || asked < 40 || atOnce > mostAtOnce {
+				return fmt.Errorf("%d of the %d requests after the change came at once, want at most %d of 40 or more", atOnce, asked, mostAtOnce)
 			}
 			return nil
 		}
 	})
-
-	if asked < 40*crawls {
-		t.Errorf("%d crawls sent %d requests after the change, want 40 or more for each", crawls, asked)
-	}
 }
 
 // No page can be used as a control request here. The first replacement is therefore banned before
