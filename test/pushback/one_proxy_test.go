@@ -3,6 +3,7 @@ package pushback_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
@@ -22,6 +23,22 @@ func generateForOneProxy(seed int) *traits {
 // entry of a list for rotation.
 func crawlThroughOneProxy(t *testing.T, seed int, source string) *result {
 	return crawlWithGateway(t, generateForOneProxy(seed).setup, func(w *world) { w.add(&fleet.Proxy{UID: member(0), Source: source}) })
+}
+
+// The limit makes the proxy seem to rotate. Once that is disproved, it takes only a few requests at a
+// time, and the last of those must not be turned out of the site's queue by its own load.
+func TestAFixedProxyThatSeemedToRotateServesSessionsAtALimit(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.listed = true
+		s.members = 1
+		s.clients = 32
+		s.sessions = true
+		s.pages = 600
+		s.pageTime = 500 * time.Millisecond
+		s.parameters = ",wait=170"
+		s.model = inTotal(bucket(32, 32, status(429)))
+		return bounds{rejected: s.pages / 2}.check
+	})
 }
 
 // If a proxy seems to rotate, each client runs into the limit once more. The bounds keep that cost

@@ -86,6 +86,8 @@ type candidates struct {
 	metHeldBackExit bool
 	// sharesSurvey says that the request's last survey of its exits is also valid for similar requests.
 	sharesSurvey bool
+	// ownLoad is how much of the load of the proxy that is being judged comes from the request itself.
+	ownLoad int
 }
 
 func (c *candidates) setNeed(need *Need) {

@@ -90,7 +90,7 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	case c.inSession() && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest:
 		// the session has nothing to lose by moving
 		standing.Access = blocks.Excluded
-	case standing.Access == blocks.Open && e.Vendor == nil && !bestEffort && !p.Record.HasRoom(p.Load(), c.now):
+	case standing.Access == blocks.Open && e.Vendor == nil && !bestEffort && !p.Record.HasRoom(p.Load()-c.ownLoad, c.now):
 		standing.Access = blocks.AwaitsControl
 	case c.needsWorkingExit() && (standing.Test || standing.Trial || standing.Unusable):
 		standing.Access = blocks.Excluded

@@ -157,11 +157,22 @@ func (k *ticket) suits(p *inventory.Proxy) bool {
 		return false
 	case c == nil:
 		return true
-	case t.lease == nil:
-		return c.isEligible(t.exit, forUseWithoutLease)
 	default:
-		return c.mayUseLease(t.lease) && c.isEligible(t.exit, heldBack)
+		return c.mayKeepExit(t)
 	}
+}
+
+// mayKeepExit reports whether the request would choose the exit of its open try t again. It must agree
+// with the chooser, or the request would take and leave that exit for ever. t therefore does not count
+// as load here, as it did not when the exit was chosen.
+func (c *candidates) mayKeepExit(t *Try) bool {
+	c.ownLoad = 1
+	defer func() { c.ownLoad = 0 }()
+
+	if t.lease == nil {
+		return c.isEligible(t.exit, forUseWithoutLease)
+	}
+	return c.mayUseLease(t.lease) && c.isEligible(t.exit, heldBack)
 }
 
 func pacedExit(e inventory.Exit) pacing.Exit {
