@@ -37,6 +37,21 @@ func TestCheck_APageWhoseClientHasLeftMayBeTheControlOfItsRepetition(t *testing.
 	}
 }
 
+func TestCheck_APageWhoseClientHasLeftMayBeTheControlOfItsRejectedTry(t *testing.T) {
+	for status, want := range map[int]string{http.StatusOK: "", http.StatusForbidden: "R59"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &crawl{}
+			abandoned := c.ask("/1")
+			abandoned.visit("a", http.StatusForbidden)
+			abandoned.visit("b", status)
+			c.Answer(abandoned.number, 0, "")
+			abandoned.visit("a", http.StatusForbidden)
+			wantRules(t, c.Check(c.terms, audit.Counts{"first": 1, "retry": 1, "control": 1}), want)
+			wantRules(t, c.Check(c.terms, audit.Counts{"first": 1, "retry": 1}), "R59")
+		})
+	}
+}
+
 func TestCheckCounts_SumsTheLogsUpToTheirClosing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var one, other crawl

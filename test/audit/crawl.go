@@ -104,8 +104,8 @@ func (c *crawl) isUnclear(v *Visit, r *Request) bool {
 }
 
 // mayBeOwnControl reports whether v may be a control request that uses the URL of r itself. That
-// happens if a client has left and asked again, and the site has served one of the two requests and
-// rejected the other.
+// happens if the site has rejected a try of r, and has served the URL after a client had left. The
+// served try belongs to r itself, or to the same client's earlier or later request.
 func (c *crawl) mayBeOwnControl(v *Visit, r *Request) bool {
 	wasRejected := slices.ContainsFunc(r.tries, func(try *Visit) bool { return try.rejected && !try.left.After(v.Sent) })
 	if !wasRejected || v == r.answer || c.isPersonal(&v.Message) {
@@ -114,7 +114,8 @@ func (c *crawl) mayBeOwnControl(v *Visit, r *Request) bool {
 	return slices.ContainsFunc(c.byURL[location{r.Host, r.URL}], func(other *Request) bool {
 		wasServed := slices.ContainsFunc(other.tries, func(try *Visit) bool { return !try.rejected })
 		clientLeft := other.status == 0 || r.status == 0
-		return other != r && clientLeft && wasServed
+		isOver := other != r || !r.answered.IsZero() && !v.Sent.Before(r.answered)
+		return clientLeft && wasServed && isOver
 	})
 }
 
