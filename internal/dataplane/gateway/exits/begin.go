@@ -204,7 +204,7 @@ func (m *Manager) register(t *Try, now time.Time) {
 	p := t.exit.Proxy
 	t.stock = p.OpenStock()
 	t.failing = p.Record.Reputation.IsAvoidedEverywhere(now)
-	m.tries[t] = time.Time{}
+	m.tries.add(t)
 	p.AddLoad(1)
 	m.inventory.Vendor.Use(t.exit.Vendor)
 	if t.Effort == breadth.Brief {
@@ -222,7 +222,7 @@ func (m *Manager) register(t *Try, now time.Time) {
 func (m *Manager) unregister(t *Try, now time.Time) {
 	p := t.exit.Proxy
 	m.noteDataLocked(t, now)
-	delete(m.tries, t)
+	m.tries.remove(t)
 	p.AddLoad(-1)
 	p.Record.Backlog.Remove(&t.activity, t.subject.Host)
 	m.endBriefTry(t)

@@ -146,5 +146,5 @@ func (t *Try) Supersede() (isOpen bool) {
 	if !t.request().keepsExit() {
 		m.inventory.Vendor.Renew(t.exit.Vendor, m.o.Clock.Now())
 	}
-	return m.tries.has(t)
+	return t.isOpen()
 }

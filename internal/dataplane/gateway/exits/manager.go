@@ -96,7 +96,6 @@ func New(o Options) *Manager {
 	m := &Manager{
 		o:       o,
 		started: o.Clock.Now(),
-		tries:   openTries{},
 		silent:  silentTries{},
 		waiting: newWaitingRequests(),
 	}

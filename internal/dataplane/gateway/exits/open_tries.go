@@ -2,7 +2,6 @@ package exits
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -14,22 +13,45 @@ import (
 // being between two requests.
 const quietTime = 250 * time.Millisecond
 
-// openTries has the tries that are under way. The value is when the try's exit went into cooldown
-// for its host, and usually zero.
-type openTries map[*Try]time.Time
+// openTries has the tries that are under way. It is not a map, because the order of a map of pointers
+// depends on their addresses, so that a simulated crawl could not be repeated.
+type openTries []*Try
 
-func (all openTries) has(t *Try) bool {
-	_, open := all[t]
-	return open
+// openState is the state of a try in openTries. It is zero unless the try is under way, and is guarded by
+// the Manager's mutex.
+type openState struct {
+	// position is the try's index plus one.
+	position int
+	// limitedAt is when the try's exit went into cooldown for its host, and usually zero.
+	limitedAt time.Time
 }
 
-// snapshot returns the open tries as a slice, which can be read without the mutex.
-func (all openTries) snapshot() []*Try {
-	return slices.AppendSeq(make([]*Try, 0, len(all)), maps.Keys(all))
+func (all *openTries) add(t *Try) {
+	*all = append(*all, t)
+	t.open = openState{position: len(*all)}
 }
+
+func (all *openTries) remove(t *Try) {
+	if !t.isOpen() {
+		return
+	}
+
+	last := len(*all) - 1
+	moved := (*all)[last]
+	(*all)[t.open.position-1] = moved
+	moved.open.position = t.open.position
+	*all = slices.Delete(*all, last, last+1)
+	t.open = openState{}
+}
+
+// isOpen reports whether t is under way. The caller must hold the Manager's mutex.
+func (t *Try) isOpen() bool { return t.open.position > 0 }
+
+// snapshot returns a copy of the open tries, which can be read without the mutex.
+func (all openTries) snapshot() []*Try { return slices.Clone(all) }
 
 func (all openTries) cut(which func(*Try) bool) {
-	for t := range all {
+	for _, t := range all {
 		if which(t) {
 			t.Cut()
 		}
@@ -40,7 +62,7 @@ func (all openTries) cut(which func(*Try) bool) {
 // rate limit or a revocation would otherwise not reach them. It reports whether idle tunnels remain
 // that must be closed once they are quiet.
 func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
-	for t, limitedAt := range all {
+	for _, t := range all {
 		var state policy.Exit
 		if t.purpose == forRelay { // an inspected response may finish, and the next request chooses again
 			state.Cooldown = v.CooldownFor(t.client, t.exit, t.subject.Host, now)
@@ -54,9 +76,9 @@ func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
 		case !state.KeepsConnection() || !v.Sees(t.client, t.exit.Proxy):
 			t.Cut()
 		case state.KeepsIdleConnection():
-			all[t] = time.Time{}
+			t.open.limitedAt = time.Time{}
 		default:
-			all[t] = cmp.Or(limitedAt, now)
+			t.open.limitedAt = cmp.Or(t.open.limitedAt, now)
 			unsettled = unsettled || t.activity.idle()
 		}
 	}
@@ -66,7 +88,8 @@ func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
 // closeQuiet closes the quiet tunnels whose exit is still in cooldown for their host. It also closes the
 // tunnels on which the client keeps sending, because a fast crawler never lets its tunnel become quiet.
 func (all openTries) closeQuiet(v *inventory.View, now time.Time) {
-	for t, limitedAt := range all {
+	for _, t := range all {
+		limitedAt := t.open.limitedAt
 		if limitedAt.IsZero() {
 			continue
 		}

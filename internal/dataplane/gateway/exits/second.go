@@ -44,7 +44,7 @@ func (s *Search) searchBeside(beside []*Try) *Search {
 // a capped proxy, only the lease of a session has room for a second try.
 func (c *chooser) sameExit() choice {
 	first := c.beside[0]
-	if !c.m.tries.has(first) || !first.exit.IsCurrent() || !c.mayJoin(first) {
+	if !first.isOpen() || !first.exit.IsCurrent() || !c.mayJoin(first) {
 		return rejectWith(because(NothingFree))
 	}
 	c.following = affinityResult{exit: first.exit}

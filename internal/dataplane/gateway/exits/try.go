@@ -57,6 +57,7 @@ type Try struct {
 	next *nextExit
 
 	link
+	open          openState
 	activity      activity
 	hostListCheck hostListCheck
 	admission     admission

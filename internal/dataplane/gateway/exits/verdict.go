@@ -240,7 +240,7 @@ func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
 		ExitWasReplaced:     t.isOutdated(),
 		RefusedBesideOthers: s.overlapping != nil,
 		GroupHasWorked:      m.evidence.Assess(&t.subject).Group.HasWorked,
-		OthersAreUnderWay:   mayAwaitPages && slices.ContainsFunc(s.overlapping, m.tries.has),
+		OthersAreUnderWay:   mayAwaitPages && slices.ContainsFunc(s.overlapping, (*Try).isOpen),
 		EarlierExitWasCause: onlyOtherExitsCanTell && t.search.candidatesLocked(need, now).passedExitIsAtFault(),
 		OtherExitIsFree:     verdict == blocks.Undecided && isBetterOffElsewhere(t, need, now),
 	}
