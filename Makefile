@@ -201,11 +201,15 @@ controlplane-for-tests:
 
 # Most tests wait more than they compute, so more of them run at once than there are cores. go vet
 # is off, because make lint runs its checks.
-GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6
+GOTEST_FLAGS := -json -vet=off -timeout 30m -p 4 -parallel 6
+GOTEST = $(GO) test $(GOTEST_FLAGS)
 # The race detector needs cgo, but the programs that the tests build do not. Race detection is off
 # for bcrypt's cipher, which shares no state and would otherwise take a second for each password.
 GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=golang.org/x/crypto/blowfish=-race=false
-COUNT := $(GO) run ./hack/testcount
+# hack/worlds builds the crawls of test/pushback with a runtime in which SCHEDULE decides the order
+# of the goroutines.
+CRAWLS := $(MODULE)/test/pushback
+GOTEST_CRAWLS = $(GO) run ./hack/worlds -schedule $(SCHEDULE) -test -- $(GOTEST_FLAGS)
 
 # The packages in which goroutines share state. make test runs them under the race detector if CI or
 # RACE is set. That needs a C compiler, and compiles most dependencies a second time.
@@ -222,43 +226,47 @@ RACED = $(if $(CI)$(RACE),$(filter-out $(SEQUENTIAL),$(filter $(CONCURRENT),$(LO
 TESTED = $(eval TESTED := $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG)))$(TESTED)
 # These packages run long or mostly wait. Started last, they would leave the cores idle at the end
 # of a run.
-LONGEST := $(addprefix $(MODULE)/,test/client test/crash test/operator test/pushback test/upgrade $(addprefix internal/,controller/proxy \
+LONGEST := $(addprefix $(MODULE)/,test/client test/crash test/operator test/upgrade $(addprefix internal/,controller/proxy \
   engine/server engine/server/tokenfile providers/kubernetes providers/kvm/dial telemetry/eventlimit telemetry/tracing/export))
 LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
-# $(call over,COMMAND,PACKAGES) expands to a quoted command for COUNT, or to nothing if PACKAGES is empty.
-over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
+# $(call over,COMMAND,PACKAGES) expands to a quoted command for hack/test, or to nothing if PACKAGES
+# is empty.
+over = $(if $(2),'$(1) $$GO_TEST_FLAGS $(2)')
+# $(call tests,FLAGS,PACKAGES) expands to the commands that test the packages without the race detector.
+tests = $(call over,$(GOTEST) $(1),$(filter-out $(CRAWLS),$(2))) $(call over,$(GOTEST_CRAWLS) $(1),$(filter $(CRAWLS),$(2)))
 
-# Property tests get a fixed seed here, so that a change does not fail on an unrelated bug.
-# make test-full uses a new seed each time.
+# Property tests and crawls get fixed seeds here, so that a change does not fail on an unrelated bug.
+# make test-full draws new ones each time.
 test-quick test: export RAPID_SEED ?= 1
+test-quick test: SCHEDULE ?= 0
+test-full: SCHEDULE ?= $(shell echo $$RANDOM)
 
 # Unchanged packages come from Go's test cache.
 .PHONY: test-quick
 test-quick: ## Run the tests that need no control plane or child process.
-	@$(COUNT) '$(GOTEST) -short $$GO_TEST_FLAGS $(PKG)'
+	@hack/test $(call tests,-short,$(TESTED))
 
 # Go's test cache is off, because it does not notice changes to the programs that these tests build.
 # These tests use a real API server. RACE=1 or CI adds the race detector for the packages in CONCURRENT.
 .PHONY: test
 test: controlplane-for-tests ## Also test the built programs; takes PKG, TESTFLAGS and RACE=1.
-	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(RACED),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(RACED))
+	@hack/test $(call tests,-count=1,$(filter-out $(RACED),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE) -count=1,$(RACED))
 
 # These packages test separately built programs, which the race detector does not instrument.
 PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator test/upgrade)
-# $(call slowest,COMMAND,PACKAGES) runs all tiers of the packages. The tests of the AWS provider
-# need moto.
-slowest = moto=$(if $(filter %/test/clouds,$(2)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(1) -timeout 75m,$(2))
+# This is hack/test for all tiers. The tests of the AWS provider need moto.
+ALL_TIERS = moto=$(if $(filter %/test/clouds,$(TESTED)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 hack/test
 
 .PHONY: test-full
-test-full: controlplane-for-tests ## Also run the slowest tests and the upgrades from each release.
+test-full: controlplane-for-tests ## Also run the slowest tests and the upgrade from the previous release.
 	@# Compile the tools first, so that their build time does not count towards a test's timeout.
-	@$(if $(filter %/test/manifests %/test/upgrade,$(TESTED)),{ hack/tool -n helm; hack/tool -n kustomize; $(GO) run ./hack/controlplane -kubectl; } >/dev/null)
-	@$(call slowest,$(GOTEST),$(LONGEST_FIRST))
+	@$(if $(filter %/test/compat %/test/manifests %/test/upgrade,$(TESTED)),{ hack/tool -n helm; hack/tool -n kustomize; $(GO) run ./hack/controlplane -kubectl; } >/dev/null)
+	@$(ALL_TIERS) $(call tests,-count=1,$(LONGEST_FIRST))
 
 # The packages in PROGRAM_TESTS are left out, and so are the longest crawls of test/pushback.
 .PHONY: test-race
 test-race: controlplane-for-tests ## Run all but the longest tests under the race detector.
-	@$(call slowest,$(GOTEST_RACE),$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))
+	@$(ALL_TIERS) $(call over,$(GOTEST_RACE) -count=1 -timeout 75m,$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))
 
 ALL_PARTS := test-full test-race test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
 
@@ -282,7 +290,7 @@ test-mutation: controlplane-for-tests ## Break each guarantee, and check that a 
 # This tests the wheel against the operator, with Debian's and conda-forge's Scrapy.
 .PHONY: test-python
 test-python: controlplane-for-tests ## Test the Python package (needs hack/install python).
-	@tools=$$(hack/python-env); TEST_PYTHON="/usr/bin/python3 $${tools:+$$tools/bin/python}" $(COUNT) $(call over,$(GOTEST) -run ^TestPython_,./test/operator)
+	@tools=$$(hack/python-env); TEST_PYTHON="/usr/bin/python3 $${tools:+$$tools/bin/python}" hack/test $(call over,$(GOTEST) -count=1 -run ^TestPython_,./test/operator)
 
 E2E := dist/e2e-kubernetes
 
@@ -301,7 +309,7 @@ else
 	hack/tool -n kustomize >/dev/null
 	for image in squid target; do $(GO) run ./hack/image $$image -o $(E2E)/$$image.tar; done
 	$(GO) run ./hack/image operator -version e2e -o $(E2E)/operator.tar
-	GO=$(GO) test/upgrade/build $(or $(UPGRADE_FROM),c9625f6) $(E2E)/released manifests crawler image
+	GO=$(GO) test/upgrade/build $(E2E)/released manifests crawler image
 	E2E_OPERATOR_IMAGE=egress-proxies-operator:e2e E2E_SQUID_IMAGE=egress-proxies-squid:e2e E2E_TARGET_IMAGE=egress-proxies-target:e2e E2E_DIRECT=1 \
 	  E2E_RELEASED=$(CURDIR)/$(E2E)/released \
 	  $(GO) run ./hack/cluster -logs $(E2E)/logs $(patsubst %,-image $(E2E)/%.tar,operator released/operator squid target) -- test/e2e/kubernetes/run
@@ -337,7 +345,7 @@ test-console: controlplane-for-tests ## Test the web console in Chromium (needs 
 .PHONY: test-mirror
 test-mirror: ## Test mirror with real clients (needs hack/install mirror).
 	@clients=$$(hack/python-env curl_cffi); test -n "$$clients"; TEST_ALL=1 TEST_CURL_CFFI=$$clients/bin/python \
-	  $(COUNT) '$(GOTEST) -parallel 3 -count=1 -run ^TestFingerprint_ ./internal/dataplane/gateway $$GO_TEST_FLAGS'
+	  hack/test '$(GOTEST) -parallel 3 -count=1 -run ^TestFingerprint_ ./internal/dataplane/gateway $$GO_TEST_FLAGS'
 
 ##@ Benchmarks
 

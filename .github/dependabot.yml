@@ -10,6 +10,7 @@ updates:
   - /hack/tools
   - /hack/tools/actionlint
   - /hack/tools/crane
+  - /hack/tools/gotestsum
   - /hack/tools/govulncheck
   - /hack/tools/h2spec
   - /hack/tools/helm

@@ -113,7 +113,7 @@ func worldsOf(family test) []test {
 		w.name = fmt.Sprint(family.name, " with seed ", seed)
 		w.key = fmt.Sprint(family.key, " ", seed)
 		w.arguments = append([]string{"-outcome=/dev/stdout", "-worlds=2", fmt.Sprint("-seed=", seed)}, family.arguments...)
-		w.env = []string{fmt.Sprint("SIMULATION_SCHEDULE=0/", seed), "GOMAXPROCS=1", "GOGC=off"}
+		w.env = overlay.ScheduleEnv(fmt.Sprint("0/", seed))
 		worlds = append(worlds, w)
 	}
 	return worlds

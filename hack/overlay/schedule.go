@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// addedSource becomes an additional file of package runtime. If SIMULATION_SCHEDULE is set, the
+// addedSource becomes an additional file of package runtime. If ScheduleVariable is set, the
 // process schedules its goroutines deterministically, with that value as the seed. Each synctest
 // bubble starts again from that seed.
 const addedSource = `package runtime
@@ -18,7 +18,7 @@ var exactSchedule bool
 var scheduleState uint64
 
 func beginSchedule() {
-	seed := gogetenv("SIMULATION_SCHEDULE")
+	seed := gogetenv("` + ScheduleVariable + `")
 	exactSchedule = seed != ""
 	scheduleState = 0
 	for i := range len(seed) {
@@ -39,6 +39,16 @@ func scheduleRand() uint64 {
 	return x ^ x>>31
 }
 `
+
+// ScheduleVariable is the environment variable from which the changed runtime takes its seed.
+const ScheduleVariable = "SIMULATION_SCHEDULE"
+
+// ScheduleEnv returns the environment in which a program with the changed runtime follows the schedule
+// of that seed. The order of the goroutines stays the same only with one thread, and without garbage
+// collections that are triggered in real time, so the program must collect its garbage itself.
+func ScheduleEnv(seed string) []string {
+	return []string{ScheduleVariable + "=" + seed, "GOMAXPROCS=1", "GOGC=off"}
+}
 
 // edit replaces text that must occur exactly once in a file of the standard library.
 type edit struct{ file, from, to string }

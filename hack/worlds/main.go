@@ -1,6 +1,8 @@
-// Command worlds is the program behind make bench-worlds. It builds the simulation of test/pushback
-// so that a seed always gives the same crawl, and runs it with the arguments after --. With -base,
-// it also builds the simulation of that commit, and has the two compared.
+// Command worlds builds the simulation of test/pushback so that a seed always gives the same crawl.
+//
+// For make bench-worlds, it runs the simulation with the arguments after --. With -base, it also
+// builds the simulation of that commit, and has the two compared. With -test, it passes the
+// arguments to go test instead, for make test.
 //
 // Repeatable crawls need a few changes to Go's runtime (hack/overlay). They are made in temporary
 // copies of the installed toolchain's files, and only the simulation uses them. If they do not fit
@@ -16,6 +18,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -24,10 +27,17 @@ import (
 
 func main() {
 	base := flag.String("base", "", "the commit to compare the working tree with")
+	test := flag.Bool("test", false, "run go test with the arguments")
+	schedule := flag.Uint("schedule", 0, "the seed for the order of goroutines in -test")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, *base, flag.Args())
+	err := withExactRuntime(ctx, func(dir string, buildFlags []string) error {
+		if *test {
+			return runTests(ctx, *schedule, buildFlags, flag.Args())
+		}
+		return runWorlds(ctx, *base, dir, buildFlags, flag.Args())
+	})
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "worlds:", err)
@@ -35,7 +45,9 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, base string, arguments []string) (err error) {
+// withExactRuntime calls f with a temporary directory, and with the flags of go build that change the
+// runtime. There are no flags if the changes do not fit the toolchain.
+func withExactRuntime(ctx context.Context, f func(dir string, buildFlags []string) error) (err error) {
 	dir, err := os.MkdirTemp("", "worlds")
 	if err != nil {
 		return err
@@ -46,7 +58,24 @@ func run(ctx context.Context, base string, arguments []string) (err error) {
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "The crawls of one seed can differ, because the changes to Go's runtime do not fit this toolchain: %v\n", err)
 	}
+	return f(dir, buildFlags)
+}
 
+func runTests(ctx context.Context, schedule uint, buildFlags, arguments []string) error {
+	if buildFlags == nil {
+		return command(ctx, "go", append([]string{"test"}, arguments...)...).Run()
+	}
+
+	// Only the test program gets these variables, because they would slow the compiler down.
+	launcher := "env " + strings.Join(overlay.ScheduleEnv(fmt.Sprint(schedule)), " ")
+	err := command(ctx, "go", slices.Concat([]string{"test", "-exec", launcher}, buildFlags, arguments)...).Run()
+	if err != nil {
+		return fmt.Errorf("the crawls have failed; to repeat them exactly, add PKG=./test/pushback SCHEDULE=%d to the make command", schedule)
+	}
+	return nil
+}
+
+func runWorlds(ctx context.Context, base, dir string, buildFlags, arguments []string) error {
 	if base != "" {
 		program, err := buildCommit(ctx, base, dir, buildFlags)
 		if err != nil {
@@ -112,9 +141,6 @@ func buildCommit(ctx context.Context, name, dir string, buildFlags []string) (pr
 	commit, err := output(ctx, "git", "rev-parse", "--verify", "--quiet", "--end-of-options", name+"^{commit}")
 	if err != nil {
 		return "", fmt.Errorf("BASE: %q is not a commit", name)
-	}
-	if _, err := output(ctx, "git", "cat-file", "-e", commit+":hack/worlds"); err != nil {
-		return "", fmt.Errorf("BASE: the simulation of %s is too old for a comparison, which needs a commit with hack/worlds", name)
 	}
 
 	archive, tree := filepath.Join(dir, "base.tar"), filepath.Join(dir, "base")

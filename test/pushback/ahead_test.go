@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -45,7 +44,7 @@ type tunnelCrawl struct {
 // delivered.
 func crawlTunnels(t *testing.T, s *setup) (c tunnelCrawl) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
 		c.result = w.crawl()
@@ -158,7 +157,7 @@ func TestAhead_IsOnlyForRequestsThatMayTakeAnyFreeExit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := distantList(200, 100)
 			change(s)
-			synctest.Test(t, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
 				w := newWorld(t, *s)
 				defer w.stop()
 				w.crawl()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -52,7 +51,7 @@ func TestDeadHostsFailQuickly(t *testing.T) {
 
 func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
 	tier.Full(t, "it takes many seconds")
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		w := newWorld(t, setup{
 			model: always(refused), manyHosts: true, unaudited: true, clients: 500, members: 4, gateways: 1, roundTrip: 100 * time.Millisecond,
 		})

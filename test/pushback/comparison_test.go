@@ -85,19 +85,10 @@ func (c *comparison) addFamily(t *testing.T, count int) {
 		w.after = after.totals
 		w.traits = after.Traits
 		w.decidedAfter = after.Decisions
-		if w.before[0].Digest == "" {
-			w.after = w.after.asInOlderCommit()
-		}
 		return w
 	})
 	// A world without a family has failed its test.
 	*c = append(*c, slices.DeleteFunc(all, func(w comparedWorld) bool { return w.family == "" })...)
-}
-
-// asInOlderCommit leaves out what a commit without digests does not measure.
-func (t totals) asInOlderCommit() totals {
-	t.Percent, t.Timeouts, t.Banned, t.Digest = 0, 0, 0, ""
-	return t
 }
 
 // programHashes has the hash of each program's file, by its path.
@@ -184,15 +175,11 @@ func (c comparison) printDecisions(out io.Writer) {
 
 // printDigests says whether the crawls are exactly the same.
 func (c comparison) printDigests(out io.Writer, changed comparison) {
-	switch {
-	case c[0].before[0].Digest == "":
-		fmt.Fprintf(out, "The totals of %d of %d worlds have changed. ", len(changed), len(c))
-		fmt.Fprintln(out, "The other commit is too old to compare digests, the share of allowed pages, timeouts or banned exits.")
-	case len(changed) == 0:
+	if len(changed) == 0 {
 		fmt.Fprintf(out, "All %d worlds have kept their digest.\n", len(c))
-	default:
-		fmt.Fprintf(out, "%d of %d worlds have changed, such as FAMILY=%s SEED=%d.\n", len(changed), len(c), changed[0].family, changed[0].seed)
+		return
 	}
+	fmt.Fprintf(out, "%d of %d worlds have changed, such as FAMILY=%s SEED=%d.\n", len(changed), len(c), changed[0].family, changed[0].seed)
 }
 
 func (c comparison) printRow(table io.Writer, name string) {

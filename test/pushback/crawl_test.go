@@ -55,7 +55,9 @@ func (w *world) crawl() *result {
 	r.requests, r.rejected, r.vendorPages, r.vendorBytes = s.requests, s.rejected, s.vendorPages, s.vendorBytes
 
 	s.digest.told(&r)
-	r.digest = s.digest.String()
+	if r.digest = s.digest.String(); r.digest != "" {
+		w.Log("digest", r.digest)
+	}
 	return &r
 }
 

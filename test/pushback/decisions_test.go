@@ -80,11 +80,6 @@ func (d decisions) printCounts(out io.Writer) {
 
 // printChanges prints a row for each rule whose decisions differ from those before.
 func (d decisions) printChanges(out io.Writer, before decisions) {
-	if len(before) == 0 {
-		fmt.Fprintln(out, "The other commit has counted no decisions of its rules.")
-		return
-	}
-
 	names := rules.Names()
 	for _, rule := range slices.Sorted(maps.Keys(before)) {
 		if !slices.Contains(names, rule) {

@@ -19,9 +19,10 @@ type digest struct {
 	hash hash.Hash
 }
 
-// newDigest returns nil outside make bench-worlds, because only its crawls can be repeated exactly.
+// newDigest returns nil unless the process follows a schedule, because only then can a crawl be
+// repeated exactly.
 func newDigest() *digest {
-	if *outcomeFile == "" {
+	if !followsSchedule() {
 		return nil
 	}
 	return &digest{hash: sha256.New()}
@@ -99,5 +100,23 @@ func TestADigestChangesWithWhatASiteReceivesAndWhen(t *testing.T) {
 	others := []string{digestOf(time.Second+1, "a", 1), digestOf(time.Second, "b", 1), digestOf(time.Second, "a", 2)}
 	if slices.Contains(others, first) {
 		t.Errorf("another time, exit and page have the digests %v, and one is that of the first request", others)
+	}
+}
+
+// Each repetition has its objects at other addresses, and the outage makes the gateway cut many tries at
+// once. The digests therefore differ if the order of those tries depends on their addresses.
+func TestOneScheduleGivesOneCrawl(t *testing.T) {
+	if !followsSchedule() {
+		t.Skip("runs in make test, with the runtime of hack/worlds")
+	}
+
+	var digests []string
+	for range 4 {
+		s := newOutageCrawl(0, proxyOutage{kind: packetsVanish, begins: 4 * time.Second, lasts: 70 * time.Second})
+		s.members = 10
+		digests = append(digests, crawlWithGateway(t, *s).digest)
+	}
+	if len(slices.Compact(digests)) > 1 {
+		t.Errorf("the same crawl has different digests, such as %s and %s", digests[0], digests[1])
 	}
 }

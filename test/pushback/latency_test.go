@@ -2,7 +2,6 @@ package pushback_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -16,7 +15,7 @@ func TestLatency_IncludesTheRequestsWhoseClientsHaveGivenUp(t *testing.T) {
 	s.model = always(nil)
 	s.pageTime = time.Minute
 
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
 		w.crawl()

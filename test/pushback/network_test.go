@@ -1,10 +1,8 @@
 package pushback_test
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -278,59 +276,4 @@ func (s *sites) count(address string, size int) {
 		s.vendorPages += size / pageBytes
 		s.vendorBytes += headBytes + size
 	}
-}
-
-// inMemory calls a handler without a socket.
-type inMemory struct {
-	handler http.Handler
-	running *sync.WaitGroup
-}
-
-// responseWriter streams a response. It closes head once the status is known.
-type responseWriter struct {
-	*io.PipeWriter
-	response *http.Response
-	head     chan struct{}
-}
-
-func (w *responseWriter) Header() http.Header              { return w.response.Header }
-func (w *responseWriter) Flush()                           { w.WriteHeader(http.StatusOK) }
-func (w *responseWriter) SetReadDeadline(time.Time) error  { return nil }
-func (w *responseWriter) SetWriteDeadline(time.Time) error { return nil }
-
-func (w *responseWriter) WriteHeader(code int) {
-	if w.response.StatusCode == 0 {
-		w.response.StatusCode = code
-		close(w.head)
-	}
-}
-
-func (w *responseWriter) Write(p []byte) (int, error) {
-	w.Flush()
-	return w.PipeWriter.Write(p)
-}
-
-func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
-	in, out := io.Pipe()
-	w := &responseWriter{PipeWriter: out, response: &http.Response{Header: http.Header{}, Body: in}, head: make(chan struct{})}
-	received := req.Clone(req.Context())
-	received.RemoteAddr = "192.0.2.1:1"
-	if received.Body == nil {
-		received.Body = io.NopCloser(&bytes.Buffer{})
-	}
-
-	stop := context.AfterFunc(req.Context(), func() { out.CloseWithError(req.Context().Err()) })
-	m.running.Go(func() {
-		defer stop()
-		m.handler.ServeHTTP(w, received)
-		w.Flush()
-		out.Close()
-	})
-
-	<-w.head
-	if err := req.Context().Err(); err != nil {
-		in.Close()
-		return nil, err
-	}
-	return w.response, nil
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -32,7 +31,7 @@ func TestNoLearning_ASiteThatRejectsByChanceIsAboutAsFastAsWithARetryLoop(t *tes
 		ours, learning := crawlWithGateway(t, *s), crawlWithGateway(t, *rejectingAQuarter(seed))
 
 		var loop *result
-		synctest.Test(t, func(t *testing.T) { loop = crawlWithLoop(t.Context(), rejectingAQuarter(seed), s.pages) })
+		inBubble(t, func(t *testing.T) { loop = crawlWithLoop(t.Context(), rejectingAQuarter(seed), s.pages) })
 		t.Logf("seed %d: the loop takes %.0f s; without learning: %v; with learning: %v", seed, loop.took.Seconds(), ours, learning)
 		if ours.delivered < s.pages || ours.took > loop.took*3/2 || slices.Contains(ours.findings, "limits") {
 			t.Errorf("seed %d: %v, and the loop takes %v", seed, ours, loop.took)
@@ -163,7 +162,7 @@ func TestNoLearning_WhatWasLearnedBeforeSlowsNothing(t *testing.T) {
 				return rejecting(v)
 			}
 
-			synctest.Test(t, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
 				w := newWorld(t, *s)
 				defer w.stop()
 				t.Log(w.crawl())

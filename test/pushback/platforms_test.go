@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -204,7 +203,7 @@ func TestPlatforms_AnotherFieldIsSuggestedAndWorksInASite(t *testing.T) {
 			}
 
 			var suggested string
-			synctest.Test(t, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
 				w := newWorld(t, *newCrawl())
 				defer w.stop()
 				w.crawl()

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -31,7 +30,7 @@ func hasFirstKey(v *visit) bool { return strings.HasSuffix(v.key, "0") }
 // until the others are done. It returns how many pages the odd clients have lost, and how long they
 // have taken. It calls look before the even clients stop.
 func besideEachOther(t *testing.T, s *setup, delay time.Duration, pages int, look func(*world)) (lost int, took time.Duration) {
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
 

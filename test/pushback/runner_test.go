@@ -1,6 +1,7 @@
 package pushback_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -11,11 +12,11 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
-	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/overlay"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -44,8 +45,7 @@ type totals struct {
 	Timeouts float64
 	// Banned counts the listed exits that the site has banned for their rejections.
 	Banned float64
-	// Digest is equal for two crawls that were exactly the same. Older commits leave it out, and
-	// also Percent, Timeouts and Banned.
+	// Digest is equal for two crawls that were exactly the same.
 	Digest string
 }
 
@@ -59,8 +59,7 @@ type outcome struct {
 	// FallsShort is decided by the family. NeedlessPurchase and NeedlessVendorPage apply to a world
 	// with a pool.
 	FallsShort, NeedlessPurchase, NeedlessVendorPage bool
-	// Decisions is empty in older commits.
-	Decisions decisions
+	Decisions                                        decisions
 	// Lines describe the world. They are printed in the order of the seeds.
 	Lines []string
 }
@@ -101,7 +100,7 @@ var familiesRun int
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if err := checkFlags(); err != nil {
+	if err := errors.Join(checkFlags(), limitMemory()); err != nil {
 		fmt.Println("FAIL:", err)
 		os.Exit(2)
 	}
@@ -201,7 +200,6 @@ func forEachSeed[T any](t *testing.T, count int, run func(t *testing.T, seed int
 }
 
 func writeOutcome(t *testing.T, crawl func(t *testing.T, seed int) outcome) {
-	cryptotest.SetGlobalRandom(t, uint64(*firstSeed))
 	decided = newDecisionLog()
 
 	o := crawl(t, *firstSeed)
@@ -226,19 +224,27 @@ type process struct {
 // familyOf returns the name of the test that has started the subtest of a seed.
 func familyOf(t *testing.T) string { return t.Name()[:strings.LastIndex(t.Name(), "/")] }
 
+// longestWorld is the real time after which the process of a world is ended. The slowest worlds need
+// under a minute.
+const longestWorld = 5 * time.Minute
+
 // crawlInProcess crawls one world in a new process. It also returns the outcome of a world that has
 // failed its audit, so that a long run still prints its figures. It leaves the outcome in file only
 // if the world has passed.
 func crawlInProcess(t *testing.T, p process, seed int, file string) outcome {
-	cmd := exec.CommandContext(t.Context(), p.program, "-test.run=^"+strings.ReplaceAll(familyOf(t), "/", "$/^")+"$", "-outcome="+file+".new",
+	ctx, cancel := context.WithTimeout(t.Context(), longestWorld)
+	defer cancel()
+
+	cmd := exec.CommandContext(ctx, p.program, "-test.run=^"+strings.ReplaceAll(familyOf(t), "/", "$/^")+"$", "-outcome="+file+".new",
 		fmt.Sprint("-seed=", seed), "-worlds=2", fmt.Sprint("-all=", printsEveryWorld()), fmt.Sprint("-trace=", *tracing))
-	// The runtime of hack/worlds reads the seed. The order of the goroutines stays the same only
-	// with one thread, and without garbage collections that are triggered in real time.
-	cmd.Env = []string{fmt.Sprint("SIMULATION_SCHEDULE=", p.schedule, "/", seed), "GOMAXPROCS=1", "GOGC=off"}
+	cmd.Env = overlay.ScheduleEnv(fmt.Sprint(p.schedule, "/", seed))
+	// The process cannot keep a time limit itself, because nothing interrupts a goroutine that spins.
+	// SIGQUIT makes it print where that is.
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }
 
 	printed, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Errorf("%v:\n%s", err, printed)
+		t.Errorf("%v:\n%s", errors.Join(err, ctx.Err()), printed)
 	}
 
 	o, err := readOutcome(file + ".new")
@@ -260,38 +266,6 @@ func readOutcome(file string) (o outcome, err error) {
 		err = json.Unmarshal(encoded, &o)
 	}
 	return o, err
-}
-
-// inBubble runs f in simulated time. In the process of one world, it collects garbage at fixed
-// times, while nothing else can run.
-func inBubble(t *testing.T, f func(t *testing.T)) {
-	const interval = 20*time.Second + 1
-	synctest.Test(t, func(t *testing.T) {
-		if *outcomeFile != "" {
-			go func() {
-				for sleep(t.Context(), interval) {
-					synctest.Wait()
-					collectIfGrown()
-				}
-			}()
-		}
-		f(t)
-	})
-}
-
-// collectAt is the size of the heap, in bytes, at which the next collection is due.
-var collectAt uint64 = leastGarbage
-
-const leastGarbage = 128 << 20
-
-func collectIfGrown() {
-	var heap runtime.MemStats
-	runtime.ReadMemStats(&heap)
-	if heap.HeapAlloc >= collectAt {
-		runtime.GC()
-		runtime.ReadMemStats(&heap)
-		collectAt = 2*heap.HeapAlloc + leastGarbage
-	}
 }
 
 // crawlWithGateway runs a crawl through the gateways. It also returns the result of a crawl that

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -43,7 +42,7 @@ type sideBySide struct{ limited, others, lost, bought, requests int }
 // crawlSideBySide crawls the limited part of a site with half of the clients, and the rest of the
 // site with the other half.
 func crawlSideBySide(t *testing.T, s *setup) (got sideBySide) {
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
 

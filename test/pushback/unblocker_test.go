@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -112,7 +111,7 @@ func (u *unblocker) crawl(t *testing.T, s *setup) (r *result) {
 	s.unblocker = u
 	s.model = always(nil)
 
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
 		u.began = w.began

@@ -66,7 +66,7 @@ type result struct {
 	failures map[string]int
 	// skippedBatches counts the batches of cursors that no client has got.
 	skippedBatches int
-	// digest is empty outside make bench-worlds.
+	// digest is empty unless the process follows a schedule.
 	digest string
 }
 
@@ -98,7 +98,7 @@ func seedCount() int {
 }
 
 func crawlOnce(t *testing.T, s *setup, judge check) (miss error) {
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		w := newWorld(t, *s)
 		defer w.stop()
 

@@ -44,8 +44,8 @@ func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
 	all.checkAdvice(t, "worlds", 0.01, mostFalse)
 }
 
-// With the ordinary toolchain, the order of goroutines can change the result of any one world. The
-// bounds therefore apply to all worlds together, and are far from the usual figures.
+// The schedule can change the result of any one world, and make test-full draws it. The bounds
+// therefore apply to all worlds together, and are far from the usual figures.
 func TestFixedWorldsAreAboutAsGoodAsWithARetryLoop(t *testing.T) {
 	const count, mostPages = 36, 120
 	all := compareWorlds(t, count, func(seed int) *traits {
