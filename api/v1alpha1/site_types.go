@@ -20,9 +20,6 @@ const (
 	ReasonTenantTrustNotAllowed = "TenantTrustNotAllowed"
 	ReasonInvalidSiteCA         = "InvalidSiteCA"
 	SiteReasonHostTooBroad      = "HostTooBroad"
-
-	// Deprecated: The operator no longer sets this reason.
-	SiteReasonOlderGateway = "OlderGateway"
 )
 
 // Site says how a crawled site shows that it blocks a request, and how the exits of the Site's namespace are used for it.
