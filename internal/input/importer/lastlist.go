@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -9,7 +10,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode/utf32"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/textfile"
@@ -116,7 +120,7 @@ func (o *options) readLastList() (c content, downloaded time.Time, err error) {
 
 	parser := proxylist.NewParser(o.list)
 	for _, page := range stored.Pages {
-		if _, err := parser.Page(asUnicode(page)); err != nil {
+		if _, err := parser.Page(asUTF8(page)); err != nil {
 			return c, downloaded, err
 		}
 	}
@@ -126,11 +130,20 @@ func (o *options) readLastList() (c content, downloaded time.Time, err error) {
 	return c, stored.Downloaded.Local(), err
 }
 
-// asUnicode converts a stored page that is not Unicode. Releases up to 0.10.0 accepted and saved
-// such pages, which they read as Windows-1252.
-func asUnicode(page []byte) []byte {
-	if page = textfile.Decode(page); !utf8.Valid(page) {
-		page, _ = charmap.Windows1252.NewDecoder().Bytes(page) // It accepts every byte.
+// asUTF8 converts a stored page. Releases up to 0.10.0 also saved pages in UTF-32, in UTF-16 without
+// a byte order mark, and in Windows-1252. A list begins with such a mark or an ASCII character.
+func asUTF8(page []byte) []byte {
+	from := encoding.Nop
+	switch page = bytes.TrimPrefix(page, []byte("\ufeff")); {
+	case bytes.HasPrefix(page, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(page, []byte("\x00\x00\xfe\xff")):
+		from = utf32.UTF32(utf32.BigEndian, utf32.UseBOM)
+	case bytes.IndexByte(page, 0) == 0:
+		from = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+	case bytes.IndexByte(page, 0) == 1:
+		from = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+	case !utf8.Valid(textfile.Decode(page)):
+		from = charmap.Windows1252
 	}
+	page, _ = from.NewDecoder().Bytes(page) // These decoders replace what they cannot read.
 	return page
 }

@@ -14,6 +14,10 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode/utf32"
 )
 
 // vendorAPI responds without a socket, so that a test can run in simulated time.
@@ -142,25 +146,41 @@ func TestOpen_FallsBackOnlyToTheSameListAndUnlessAccessIsDenied(t *testing.T) {
 	}
 }
 
-func TestOpen_ReadsALastGoodListThatWasSavedInWindows1252(t *testing.T) {
-	const page = "host;port;city\na.test;1;K\xf6ln\n"
-	serveVendor(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, page) })
-	origin := (&options{url: "https://vendor.test/"}).origin()
-	data, err := json.Marshal(storedList{Version: 1, Origin: origin, Pages: [][]byte{[]byte(page)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestOpen_ReadsALastGoodListInEveryEncodingThatWasSaved(t *testing.T) {
+	for name, saved := range map[string]encoding.Encoding{
+		"UTF-8 with a mark":    unicode.UTF8BOM,
+		"Windows-1252":         charmap.Windows1252,
+		"UTF-16LE":             unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+		"UTF-16BE":             unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+		"UTF-16LE with a mark": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		"UTF-16BE with a mark": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+		"UTF-32LE with a mark": utf32.UTF32(utf32.LittleEndian, utf32.UseBOM),
+		"UTF-32BE with a mark": utf32.UTF32(utf32.BigEndian, utf32.UseBOM),
+	} {
+		t.Run(name, func(t *testing.T) {
+			serveVendor(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
+			page, err := saved.NewEncoder().Bytes([]byte("host;port;city\na.test;1;Köln\n"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			origin := (&options{url: "https://vendor.test/"}).origin()
+			data, err := json.Marshal(storedList{Version: 1, Origin: origin, Pages: [][]byte{page}})
+			if err != nil {
+				t.Fatal(err)
+			}
 
-	l, err := openURL(t, &listInMemory{data}, "/")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var cities []string
-	for _, p := range l.destination.(*memory).proxies {
-		cities = append(cities, string(p.Spec.Attributes["city"]))
-	}
-	if !slices.Equal(cities, []string{"koln"}) {
-		t.Errorf("the cities are %q, want koln", cities)
+			l, err := openURL(t, &listInMemory{data}, "/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			var cities []string
+			for _, p := range l.destination.(*memory).proxies {
+				cities = append(cities, string(p.Spec.Attributes["city"]))
+			}
+			if !slices.Equal(cities, []string{"koln"}) {
+				t.Errorf("the cities are %q, want koln", cities)
+			}
+		})
 	}
 }
 
