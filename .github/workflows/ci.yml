@@ -19,9 +19,12 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: 1.26.x
+        go-version: 1.27.x
         check-latest: true
         cache-dependency-path: '**/go.sum'
+    - uses: actions/setup-node@v6
+      with:
+        node-version: 26
     - run: sudo hack/install test
     - run: .ci/run
       env:

@@ -50,7 +50,10 @@ jobs:
     - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
     - uses: actions/setup-go@v6
       with:
-        go-version: 1.26.x
+        go-version: 1.27.x
         check-latest: true
         cache-dependency-path: '**/go.sum'
+    - uses: actions/setup-node@v6
+      with:
+        node-version: 26
     - run: CI_FULL=1 .ci/run ${{ matrix.targets }}

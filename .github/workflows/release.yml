@@ -24,7 +24,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: 1.26.x
+        go-version: 1.27.x
         check-latest: true
         cache: false # files cached by other runs must not get into a release
     - run: make vulncheck REQUIRED=1
@@ -57,7 +57,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: 1.26.x
+        go-version: 1.27.x
         check-latest: true
         cache: false
     - uses: actions/download-artifact@v8

@@ -48,7 +48,7 @@ func TestOnlyTheConditionsThatNoTestNeedsArePrinted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, content := range map[string]string{
-		"go.mod": "module example.test\n\ngo 1.26\n", "rules/rules.go": exampleRules, "rules/rules_test.go": exampleTests,
+		"go.mod": "module example.test\n\ngo 1.27\n", "rules/rules.go": exampleRules, "rules/rules_test.go": exampleTests,
 	} {
 		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)

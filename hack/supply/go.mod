@@ -2,7 +2,7 @@
 // operator's go.mod.
 module github.com/egress-proxies/egress-proxies-operator/hack/supply
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/CycloneDX/cyclonedx-go v0.12.0

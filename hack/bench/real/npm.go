@@ -28,7 +28,7 @@ func installPackages(ctx context.Context, dir string) error {
 	npm := exec.CommandContext(ctx, "npm", "ci", "--engine-strict", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier")
 	npm.Dir = dir
 	if out, err := npm.CombinedOutput(); err != nil {
-		return fmt.Errorf("npm ci, which needs Node.js 20.11 or newer: %w\n%s", err, out)
+		return fmt.Errorf("npm ci, which needs Node.js 26: %w\n%s", err, out)
 	}
 	return nil
 }

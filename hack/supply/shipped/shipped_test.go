@@ -125,9 +125,9 @@ func TestWhatNobodyElseCanLookAtIsRefused(t *testing.T) {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	write("go.mod", "module example.com/it\ngo 1.26.0\nrequire example.com/other v1.0.0\nreplace example.com/other => ./other\n")
+	write("go.mod", "module example.com/it\ngo 1.27.0\nrequire example.com/other v1.0.0\nreplace example.com/other => ./other\n")
 	write("main.go", "package main\n\nimport _ \"example.com/other\"\n\nfunc main() {}\n")
-	write("other/go.mod", "module example.com/other\ngo 1.26.0\n")
+	write("other/go.mod", "module example.com/other\ngo 1.27.0\n")
 	write("other/other.go", "package other\n")
 	goCommand(t, dir, "build", "-o", "it", ".")
 
@@ -144,7 +144,7 @@ func TestWhatNobodyElseCanLookAtIsRefused(t *testing.T) {
 
 func TestProgramsForDifferentPlatformsDoNotGoTogether(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/it\ngo 1.26.0\n"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/it\ngo 1.27.0\n"), 0o600))
 	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte("package main\n\nfunc main() {}\n"), 0o600))
 	goCommand(t, dir, "build", "-o", "one", ".")
 	goCommand(t, dir, "build", "-tags", "other", "-o", "two", ".")

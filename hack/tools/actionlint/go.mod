@@ -1,7 +1,7 @@
 // This module pins actionlint, the linter for .github/workflows, separately from the other tools.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/actionlint
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/rhysd/actionlint/cmd/actionlint
 

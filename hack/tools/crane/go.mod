@@ -1,7 +1,7 @@
 // This module pins crane, which pushes images to a registry. It is separate because crane has many dependencies.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/crane
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/google/go-containerregistry/cmd/crane
 

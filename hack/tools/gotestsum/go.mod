@@ -1,7 +1,7 @@
 // This module pins gotestsum, which summarizes the results of the tests, separately from the other tools.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/gotestsum
 
-go 1.26.0
+go 1.27.0
 
 tool gotest.tools/gotestsum
 

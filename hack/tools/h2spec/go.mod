@@ -1,7 +1,7 @@
 // The conformance suite for HTTP/2, which a test of the gateway runs.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/h2spec
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/summerwind/h2spec/cmd/h2spec
 

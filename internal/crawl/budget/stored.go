@@ -1,10 +1,9 @@
 package budget
 
 import (
+	"encoding/json/v2"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )

@@ -2,10 +2,10 @@ package lease
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"

@@ -2,12 +2,11 @@ package server
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"net/http"
 	"strings"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // read returns the whole body of r. Any bytes after the JSON value count towards the size limit too.

@@ -1,12 +1,11 @@
 package server
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"net"
 	"net/http"
 	"net/netip"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"

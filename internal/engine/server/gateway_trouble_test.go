@@ -1,6 +1,7 @@
 package server
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"math"
 	"net/http"
@@ -9,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/types"
 

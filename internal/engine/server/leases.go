@@ -1,10 +1,9 @@
 package server
 
 import (
+	"encoding/json/jsontext"
 	"net/http"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )

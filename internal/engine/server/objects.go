@@ -3,10 +3,10 @@ package server
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"net/http"
 	"slices"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 

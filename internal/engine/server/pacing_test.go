@@ -1,12 +1,12 @@
 package server
 
 import (
+	"encoding/json/v2"
 	"net/http"
 	"reflect"
 	"strings"
 	"testing"
 
-	"github.com/go-json-experiment/json"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"

@@ -2,12 +2,11 @@ package server
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"math"
 	"net/http"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"

@@ -1,12 +1,11 @@
 package server
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"net/http"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // wholeNumber parses raw, the value of the JSON field named member, as an integer. present is false

@@ -2,11 +2,10 @@ package server
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"

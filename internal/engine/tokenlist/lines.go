@@ -1,10 +1,10 @@
 package tokenlist
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"go.yaml.in/yaml/v3"
 )
 

@@ -2,13 +2,13 @@ package console
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"

@@ -3,11 +3,11 @@ package embedded
 import (
 	"bytes"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"sync/atomic"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"

@@ -2,9 +2,8 @@ package proxylist
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"iter"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // value is valid JSON and its offset in the page.

@@ -13,14 +13,8 @@ type Pair struct{ *Files[serverCertificate] }
 
 type serverCertificate struct{ *tls.Certificate }
 
-// NotAfter returns when the leaf certificate expires. It returns the zero time with
-// GODEBUG=x509keypairleaf=0.
-func (c serverCertificate) NotAfter() time.Time {
-	if c.Leaf == nil {
-		return time.Time{}
-	}
-	return c.Leaf.NotAfter
-}
+// NotAfter returns when the leaf certificate expires.
+func (c serverCertificate) NotAfter() time.Time { return c.Leaf.NotAfter }
 
 // Load reads a certificate chain and its key. Both files must be PEM of at most 1 MiB, the key must
 // match, and the chain must begin with its leaf. No error shows the key.

@@ -90,7 +90,7 @@ func installClients(t *testing.T) installed {
 	npm := exec.CommandContext(t.Context(), "npm", "ci", "--engine-strict", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier")
 	npm.Dir = dir
 	if out, err := npm.CombinedOutput(); err != nil {
-		t.Fatalf("npm ci, which needs Node.js 20 or newer: %v\n%s", err, out)
+		t.Fatalf("npm ci, which needs Node.js 26: %v\n%s", err, out)
 	}
 
 	if err := os.WriteFile(filepath.Join(dir, "python3"), []byte("#!/bin/sh\nexec "+python+` "$@"`+"\n"), 0o755); err != nil {

@@ -1,13 +1,12 @@
 package operatorclient
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
