@@ -92,11 +92,11 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 	}
 	// After these errors, the API server adds that it has not checked the other rules.
 	for fields, want := range map[string]string{
-		`hosts: null`:                               "spec.hosts: Required",
-		`robots: {}`:                                "spec.robots.userAgent: Required",
-		`refuse: [font, images]`:                    "spec.refuse[1]: Unsupported value",
-		`rateLimit: {total: 20}`:                    "spec.rateLimit.total: Invalid value",
-		`hosts: [` + strings.Repeat("a,", 65) + `]`: "spec.hosts: Too many",
+		`hosts: null`:            "spec.hosts: Required",
+		`robots: {}`:             "spec.robots.userAgent: Required",
+		`refuse: [font, images]`: "spec.refuse[1]: Unsupported value",
+		`rateLimit: {total: 20}`: "spec.rateLimit.total: Invalid value",
+		`hosts: [` + strings.Repeat("a,", 65) + `]`:                                    "spec.hosts: Too many",
 		`rules: [` + strings.Repeat("{match: {status: [200]}, result: ok},", 33) + `]`: "spec.rules: Too many",
 		`rules: [{match: {status: [200]}, result: blocked}]`:                           "spec.rules[0].result: Unsupported value",
 		rule(`bodyContains: ` + strings.Repeat("a", 1025)):                             "spec.rules[0].match.bodyContains: Too long",
