@@ -27,6 +27,7 @@ import (
 //     that header says, and other servers should not learn about this process's traces.
 func Transport(next http.RoundTripper) http.RoundTripper {
 	return &transport{next: next, traced: otelhttp.NewTransport(restoringTransport{next},
+		otelhttp.WithSpanNameFormatter(func(_ string, r *http.Request) string { return "HTTP " + r.Method }),
 		otelhttp.WithPropagators(propagation.NewCompositeTextMapPropagator()),
 		// Record no metrics here. The callers count their own requests, because only they know what
 		// each request is for.

@@ -52,7 +52,10 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 			endpoint: "http://" + answer(http.StatusForbidden),
 			refused:  batches * each, says: `"reason"="HTTP 403"`,
 		},
-		"nobody": {endpoint: "http://" + nobody, refused: batches * each, says: `"reason"="connection refused"`},
+		"nobody": {
+			endpoint: "http://" + nobody, refused: batches * each,
+			says: `"reason"="connection refused"`, timeout: "500",
+		},
 		"nobody, by gRPC": {
 			endpoint: "http://" + nobody, refused: batches * each,
 			says: `"reason"="gRPC `, protocol: export.GRPC, timeout: "500",

@@ -78,15 +78,16 @@ func classOf(err error) string {
 		return "gRPC " + s.Code().String()
 	}
 
+	// The exporter retries until its timeout, so a timeout can wrap a more telling cause.
 	switch {
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "timeout"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused"
 	case errors.As(err, &unknown), errors.As(err, &host), errors.As(err, &invalid):
 		return "the collector's certificate is not trusted"
 	case errors.As(err, &name):
 		return "the collector's host name cannot be resolved"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return "timeout"
 	}
 
 	if m := httpStatus.FindStringSubmatch(err.Error()); m != nil {
