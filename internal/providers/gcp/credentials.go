@@ -218,6 +218,11 @@ func (a *authenticated) find() (*auth.Credentials, error) {
 			return nil, errors.New("no application default credentials were found; attach a service account to this host, or run " +
 				loginCommand)
 		}
+		if creds.JSON() == nil {
+			// For an attached account, the SDK would first ask the metadata server for the universe
+			// domain, and give up after one second. Only the default domain is supported anyway.
+			return auth.NewCredentials(&auth.CredentialsOptions{TokenProvider: creds}), nil
+		}
 		return creds, nil
 	}
 
