@@ -14,6 +14,7 @@ import (
 
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
@@ -60,6 +61,7 @@ func (a *activityAPI) add(host, proxy string, totals usage.Totals) {
 	}
 	a.activity.Add(&usage.Traffic{
 		Principal: "team", Host: host, Proxy: "default/" + proxy, Group: "default/pool/own", Recent: recent,
+		OfProxy: gatewayapi.Tries{Connections: totals.Connections},
 	})
 }
 

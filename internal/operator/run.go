@@ -35,7 +35,7 @@ const gcPercent = 45
 func Run(ctx context.Context, args []string, env func(string) (string, bool), stdout, stderr io.Writer) int {
 	if len(args) == 2 && args[0] == installations.DestroyCommand {
 		ctrl.SetLogger(logr.Discard())
-		return destroyInstallations(ctx, args[1], env, stderr) //nolint:gosec // the length is checked above
+		return destroyInstallations(ctx, args[1], env, stderr)
 	}
 	if len(args) == 1 && args[0] == providersetup.Command {
 		ctrl.SetLogger(logr.Discard())

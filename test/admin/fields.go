@@ -24,7 +24,8 @@ func (s Shell) Get(args ...string) Fields {
 
 	f := Fields{}
 	for _, object := range list.Items {
-		f.Add(fmt.Sprint(object["kind"], "/", object["metadata"].(map[string]any)["name"]), object)
+		metadata, _ := object["metadata"].(map[string]any)
+		f.Add(fmt.Sprint(object["kind"], "/", metadata["name"]), object)
 	}
 	return f
 }

@@ -93,7 +93,7 @@ scrape_configs:
 func (p *prometheus) shows(expr string) {
 	p.Helper()
 	eventually.Within(time.Minute).Succeeds(p.T, expr, func() error {
-		result, _, err := p.api.Query(p.Context(), expr, time.Now())
+		result, _, _, err := p.api.Query(p.Context(), expr, time.Now())
 		if err == nil && len(result.(model.Vector)) == 0 {
 			err = errors.New("no result")
 		}
@@ -103,7 +103,7 @@ func (p *prometheus) shows(expr string) {
 
 // wantData fails the test unless expr had a finite value at some time of the run.
 func (p *prometheus) wantData(what, expr string) {
-	result, _, err := p.api.QueryRange(p.Context(), expr, p.run)
+	result, _, _, err := p.api.QueryRange(p.Context(), expr, p.run)
 	all, _ := result.(model.Matrix)
 	finite := func(s model.SamplePair) bool {
 		return !math.IsNaN(float64(s.Value)) && !math.IsInf(float64(s.Value), 0)

@@ -75,11 +75,11 @@ func reference(leases []referenceLease, list referenceList) http.Handler {
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusCreated)
-		_ = json.NewEncoder(w).Encode(leases[next.Add(1)%uint64(len(leases))])
+		_ = json.NewEncoder(w).Encode(leases[next.Add(1)%uint64(len(leases))]) //nolint:errchkjson // the client notices a broken response
 	})
 	mux.HandleFunc("GET /v1/proxies", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(list)
+		_ = json.NewEncoder(w).Encode(list) //nolint:errchkjson // the client notices a broken response
 	})
 	return mux
 }

@@ -84,7 +84,7 @@ func newWeb(t *testing.T, respond func(http.ResponseWriter, visit)) *web {
 	handler := http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) { respond(rw, w.record(req)) })
 	start := func(config *tls.Config) net.Listener {
 		l := servers.Listen(t, servers.AnyPort)
-		s := &http.Server{Handler: handler, TLSConfig: config, ErrorLog: log.New(io.Discard, "", 0)}
+		s := &http.Server{Handler: handler, TLSConfig: config, MaxHeaderValueCount: 1000, ErrorLog: log.New(io.Discard, "", 0)}
 		if config == nil {
 			go s.Serve(l)
 		} else {

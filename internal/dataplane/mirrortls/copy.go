@@ -98,7 +98,7 @@ func shuffle(extensions []utls.TLSExtension) {
 		}
 	}
 
-	mathrand.Shuffle(len(movable), func(i, j int) { //nolint:gosec // the order is no secret
+	mathrand.Shuffle(len(movable), func(i, j int) {
 		extensions[movable[i]], extensions[movable[j]] = extensions[movable[j]], extensions[movable[i]]
 	})
 }

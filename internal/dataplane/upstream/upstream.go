@@ -141,7 +141,7 @@ func (d *Dialer) tlsConfig(p *proxyspec.Proxy) (*tls.Config, error) {
 	pinned, _ := pem.Decode([]byte(p.Certificate))
 	// The pinned certificate is made before the instance has an address, so it cannot name that
 	// address. The handshake still proves possession of the key.
-	config.InsecureSkipVerify = true
+	config.InsecureSkipVerify = true //nolint:gosec // VerifyConnection checks the pin
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		if pinned == nil || !bytes.Equal(s.PeerCertificates[0].Raw, pinned.Bytes) {
 			return ErrOtherCertificate

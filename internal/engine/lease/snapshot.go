@@ -171,7 +171,7 @@ func encode(snapshots []snapshot) []store.Entry {
 	for i, s := range snapshots {
 		entries[i] = store.Entry{Key: s.key, TTL: s.ttl}
 		if s.value != nil {
-			// Invalid UTF-8 is allowed, and nothing else in these types can make encoding fail.
+			//nolint:errchkjson // invalid UTF-8 is allowed, and nothing else in these types can make encoding fail
 			entries[i].Value, _ = json.Marshal(s.value, jsontext.AllowInvalidUTF8(true))
 		}
 	}

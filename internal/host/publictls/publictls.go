@@ -119,7 +119,7 @@ func ClientConfig(pin string) (*tls.Config, error) {
 		return nil, errors.New("must be " + pinPrefix + " and a hash in base64, as epx env --as prints it")
 	}
 
-	config.InsecureSkipVerify = true
+	config.InsecureSkipVerify = true //nolint:gosec // VerifyConnection checks the pin
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		if pinOf(s.PeerCertificates[0]) != pin {
 			return ErrOtherKey

@@ -50,7 +50,7 @@ func (c *checker) recheck(ctx context.Context, entries []*entry) {
 
 	for outcome, group := range groups {
 		// Dead entries often stand together in a list, and must not fill the first batch.
-		rand.Shuffle(len(group), func(i, j int) { group[i], group[j] = group[j], group[i] }) //nolint:gosec // the order is no secret
+		rand.Shuffle(len(group), func(i, j int) { group[i], group[j] = group[j], group[i] })
 		c.recheckGroup(ctx, outcome, group, bar)
 	}
 }
