@@ -1,6 +1,8 @@
 """An acquire that ends early leaves no lease, against the real operator behind a relay that hides disconnects."""
 
 import http.client
+import signal
+import threading
 from contextlib import closing
 from unittest import mock
 from urllib.parse import urlsplit
@@ -65,6 +67,21 @@ class Withdrawal(Case):
         relayed, host = self.relay(forward_and_cancel)
         with self.assertRaises(CancelledError):
             relayed.acquire(host, selector={"kind": "fixed"}, cancellation=cancellation)
+        self.assertEqual(self.leases(host), [])
+
+    def test_a_grant_that_crosses_ctrl_c_is_released(self):
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        interrupted = threading.Event()
+
+        def forward_and_interrupt(request):
+            forward(request)
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+            interrupted.wait(LIMIT)
+
+        relayed, host = self.relay(forward_and_interrupt)
+        with self.assertRaises(KeyboardInterrupt):
+            relayed.acquire(host, selector={"kind": "fixed"})
+        interrupted.set()
         self.assertEqual(self.leases(host), [])
 
     def test_a_lost_grant_is_released_when_acquire_gives_up(self):

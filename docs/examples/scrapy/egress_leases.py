@@ -429,9 +429,10 @@ class Client:
                 if not key:
                     # The key and the body stay the same until the API has decided, so a retry finds a granted lease.
                     cancellation._sleep(0)
-                    key, sent = uuid.uuid4().hex, time.monotonic()
+                    sent = time.monotonic()
                     queued = max(0, min(wait_per_try, 30, ttl // 3, ceil(give_up - sent)))
                     body = {**request, "ttlSeconds": ttl, "waitSeconds": queued}
+                    key = uuid.uuid4().hex
                 try:
                     lease = decode_lease(self._ask(key, body, self._timeout + queued, cancellation), sent)
                     return lease if lease.remaining > lease.ttl / 2 else self.renew(lease)
@@ -448,7 +449,7 @@ class Client:
                     if on_retry:
                         on_retry(error)
                     cancellation._sleep(min(pause, left))
-        except (ApiError, OSError, CancelledError):
+        except BaseException:  # This includes Ctrl-C and an error of on_retry.
             if key:
                 self._withdraw(key, body)
             raise
