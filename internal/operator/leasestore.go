@@ -82,7 +82,12 @@ func (o *leaseStoreOptions) readPassword() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("--lease-store-password-file: %w", err)
 	}
-	return strings.TrimRight(string(textfile.Decode(data)), "\r\n"), nil
+
+	password := strings.TrimRight(string(textfile.Decode(data)), "\r\n")
+	if strings.Contains(password, "\x00") {
+		return "", errors.New("--lease-store-password-file: it must be text in UTF-8, or in UTF-16 with a byte order mark")
+	}
+	return password, nil
 }
 
 func (o *leaseStoreOptions) roots(useTLS bool) (*x509.CertPool, error) {

@@ -45,4 +45,11 @@ func TestLeaseStore_ThePasswordFileIsReadAsEditorsSaveIt(t *testing.T) {
 			t.Errorf("%q is read as %q, %v", content, got, err)
 		}
 	}
+
+	if err := os.WriteFile(o.passwordFile, []byte("p\x00w\x00"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.readPassword(); err == nil || !strings.Contains(err.Error(), "byte order mark") {
+		t.Errorf("UTF-16 without a mark gives the error %v, want one that names the encoding", err)
+	}
 }

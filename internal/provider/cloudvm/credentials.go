@@ -46,7 +46,7 @@ func ReadToken(path string) (Credentials, error) {
 
 	token := strings.TrimSpace(string(textfile.Decode(data)))
 	if !tokenForm.MatchString(token) {
-		return Credentials{}, fmt.Errorf("%s must contain the API token and nothing else", path)
+		return Credentials{}, fmt.Errorf("%s must contain the API token and nothing else, in UTF-8 or in UTF-16 with a byte order mark", path)
 	}
 	return Credentials{Token: token}, nil
 }
