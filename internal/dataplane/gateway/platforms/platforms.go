@@ -54,6 +54,8 @@ type Platform struct {
 	// sign names the kind, such as the status, of the last rejection that has counted for all hosts
 	// of the hosting platform.
 	sign string
+	// signSaysLimit is the result of saysLimit for that rejection.
+	signSaysLimit bool
 	// limited is when the last rejection arrived that counted for all hosts of the hosting platform.
 	limited time.Time
 }
@@ -294,6 +296,7 @@ func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	switch {
 	case shared != nil:
 		p.sign = r.Sign.Name
+		p.signSaysLimit = saysLimit(r.Sign)
 		p.limited = now
 		h.platform = p
 	case h.served:
@@ -325,6 +328,7 @@ func (t *Table) Complete(
 		return h != nil && h.isCovered(&f, now)
 	})
 
+	findings = t.addUnmeasuredLimits(findings, now)
 	for i := range findings {
 		f := &findings[i]
 		if c := t.crawls[crawlKey{f.Principal, f.Namespace}]; c != nil && c.platforms[f.Platform] != nil {
@@ -338,6 +342,26 @@ func (t *Table) Complete(
 			f.Principal = key.principal
 			f.Namespace = key.namespace
 			findings = append(findings, f)
+		}
+	}
+	return findings
+}
+
+// addUnmeasuredLimits adds a finding for each limiting platform that has none. Package blocks reports
+// a limit only once it has measured a rate, which a short crawl may not allow. The findings about the
+// platform's hosts are dropped before that, so nothing would explain their rejections.
+func (t *Table) addUnmeasuredLimits(findings []gatewayapi.Finding, now time.Time) []gatewayapi.Finding {
+	for key, c := range t.crawls {
+		for _, p := range c.platforms {
+			isAboutIt := func(f gatewayapi.Finding) bool {
+				return f.Platform == p.name && crawlKey{f.Principal, f.Namespace} == key
+			}
+			if p.IsLimiting(now) && p.signSaysLimit && !slices.ContainsFunc(findings, isAboutIt) {
+				findings = append(findings, gatewayapi.Finding{
+					Namespace: key.namespace, Principal: key.principal, Platform: p.name,
+					Conclusion: gatewayapi.Limits, Unsure: true, Sign: p.sign,
+				})
+			}
 		}
 	}
 	return findings

@@ -161,6 +161,33 @@ func TestComplete_SuggestsOnlyAFieldThatTellsTheHostsFromOthers(t *testing.T) {
 	}
 }
 
+func TestComplete_NamesALimitingPlatformOnceWhetherOrNotItsRateIsKnown(t *testing.T) {
+	measured := gatewayapi.Finding{
+		Namespace: "ns", Principal: "crawler", Platform: site.Shopify, Conclusion: gatewayapi.Limits, Sign: "429",
+	}
+	for _, c := range []struct {
+		name, script string
+		sign         site.Sign
+		found        []gatewayapi.Finding
+		want         string
+	}{
+		{"no rate yet", "abAB", tooMany, nil, "Shopify limits 2 hosts such as a, unsure: true"},
+		{"a rate", "abAB", tooMany, []gatewayapi.Finding{measured}, "Shopify limits 2 hosts such as a, unsure: false"},
+		{"one shop's own limit", "abA", tooMany, nil, ""},
+		{"refusals, which may be a ban", "abAB", forbidden, nil, ""},
+	} {
+		s := newScene()
+		s.play(c.sign, c.script)
+		got := ""
+		for _, f := range s.Complete(c.found, nil, s.now) {
+			got += fmt.Sprintf("%s %s %d hosts such as %s, unsure: %t", f.Platform, f.Conclusion, f.Hosts, f.Host, f.Unsure)
+		}
+		if got != c.want {
+			t.Errorf("%s: the findings are %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
 func TestTable_EverNewHostsAndExitsCostBoundedMemory(t *testing.T) {
 	s := newScene()
 	for n := range 50_000 {
