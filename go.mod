@@ -21,7 +21,7 @@ require (
 	github.com/chromedp/cdproto v0.162.8
 	github.com/chromedp/chromedp v0.25.0
 	github.com/digitalocean/go-libvirt v0.0.0-20261013170128-efbbdf578ac8
-	github.com/digitalocean/godo v1.261.0
+	github.com/digitalocean/godo v1.100.0 // Later versions need go-retryablehttp, whose licence (MPL-2.0) we do not ship.
 	github.com/evanphx/json-patch/v5 v5.9.11
 	github.com/exaring/ja4plus v0.0.3
 	github.com/fluxcd/cli-utils v1.5.0
@@ -131,8 +131,6 @@ require (
 	github.com/googleapis/gax-go/v2 v2.27.1 // indirect
 	github.com/gorilla/websocket v1.5.4-0.20250319132907-e064f32e3674 // indirect
 	github.com/grpc-ecosystem/grpc-gateway/v2 v2.34.0 // indirect
-	github.com/hashicorp/go-cleanhttp v0.5.2 // indirect
-	github.com/hashicorp/go-retryablehttp v0.7.7 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/json-iterator/go v1.1.12 // indirect
 	github.com/lucasb-eyer/go-colorful v1.3.0 // indirect
