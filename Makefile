@@ -240,6 +240,7 @@ tests = $(call over,$(GOTEST) $(1),$(filter-out $(CRAWLS),$(2))) $(call over,$(G
 test-quick test: export RAPID_SEED ?= 1
 test-quick test: SCHEDULE ?= 0
 test-full: SCHEDULE ?= $(shell echo $$RANDOM)
+test-full: export CRASH_SEED ?= $(shell echo $$RANDOM)
 
 # Unchanged packages come from Go's test cache.
 .PHONY: test-quick
@@ -257,6 +258,9 @@ PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator tes
 # This is hack/test for all tiers. The tests of the AWS provider need moto.
 ALL_TIERS = moto=$(if $(filter %/test/clouds,$(TESTED)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 hack/test
 
+# The crawls have only one thread, so they would end long after the other packages without priority.
+test-full: GOTEST = nice -n 5 $(GO) test $(GOTEST_FLAGS)
+
 .PHONY: test-full
 test-full: controlplane-for-tests ## Also run the slowest tests and the upgrade from the previous release.
 	@# Compile the tools first, so that their build time does not count towards a test's timeout.
@@ -268,7 +272,7 @@ test-full: controlplane-for-tests ## Also run the slowest tests and the upgrade 
 test-race: controlplane-for-tests ## Run all but the longest tests under the race detector.
 	@$(ALL_TIERS) $(call over,$(GOTEST_RACE) -count=1 -timeout 75m,$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))
 
-ALL_PARTS := test-full test-race test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
+ALL_PARTS := test-full test-race test-crash test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
 
 .PHONY: test-all
 test-all: ## Run every test (needs root and hack/install).
@@ -281,6 +285,11 @@ fuzz: ## Run each fuzz test for FUZZTIME (10s).
 	    $(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $${FUZZTIME:-10s} $$pkg; done; done
 
 ##@ Slow tests, which test-all includes
+
+# The other targets run a sample of these cases.
+.PHONY: test-crash
+test-crash: ## Kill the operator at each of its effects, on every provider.
+	@TEST_ALL=1 CRASH_CASES=all hack/test $(call over,$(GOTEST) -count=1 -timeout 75m,./test/crash)
 
 # The guarantees are the numbered rules of docs/reference/guarantees.md.
 .PHONY: test-mutation

@@ -28,6 +28,7 @@ jobs:
         targets:
         - test-full
         - test-race
+        - test-crash
         - test-mutation
         - test-python test-console test-mirror monitoring demo-gcp
         - test-docs

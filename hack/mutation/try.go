@@ -97,7 +97,7 @@ func (r *runner) test(ctx context.Context, m mutant, limit time.Duration) (outpu
 	cmd := exec.CommandContext(ctx, "go", "test", "-v", "-count=1", "-vet=off", "-failfast", "-timeout="+limit.String(), "-run", "^"+m.test+"$"+m.sub, m.pkg)
 	marker := "MUTATION_DIR=" + r.dir
 	defer killOrphans(marker)
-	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "TEST_ALL=1", marker)
+	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "TEST_ALL=1", "CRASH_CASES=all", marker)
 	out, err := cmd.CombinedOutput()
 	return string(out), err != nil
 }

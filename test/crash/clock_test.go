@@ -25,8 +25,8 @@ func TestMatrixWithAClockThatJumps(t *testing.T) {
 	}
 }
 
-// backendsForJumps returns the in-memory backends, or only the first in a sampled run. The full
-// tier adds each real provider with only its first visibility, because the providers share the code
+// backendsForJumps returns the in-memory backends, or only the first in a sampled run. A whole
+// run adds each real provider with only its first visibility, because the providers share the code
 // that measures the window.
 func backendsForJumps(t *testing.T) (on []backendKind) {
 	for _, kind := range providertest.Kinds() {

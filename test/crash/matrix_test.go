@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -15,7 +16,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // maxPasses limits the reconciles in a run. A normal run takes well under a hundred.
@@ -109,9 +109,9 @@ func (w *world) converged() error {
 	return nil
 }
 
-// sampled reports whether only a sample of the cases runs. make test-full runs every case, but not
-// under the race detector: it makes a run ten times slower, and only one operator acts at a time.
-func sampled() bool { return tier.Race || !tier.All() }
+// sampled reports whether only a sample of the cases runs, which CRASH_SEED selects. make test-crash
+// runs every case.
+func sampled() bool { return os.Getenv("CRASH_CASES") != "all" }
 
 // TestMatrix kills the operator around every effect of every flow. CRASH_SEED changes the jitter.
 func TestMatrix(t *testing.T) {
