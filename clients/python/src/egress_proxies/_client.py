@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from ._gateway import Gateway
 from ._lease import Lease, decode_exit, decode_lease, required, target_of
-from ._transport import CLEANUP_TIMEOUT, ApiError, Cancellation, CancelledError, Transport
+from ._transport import CLEANUP_TIMEOUT, ApiError, Cancellation, Transport
 
 Result = Literal["ok", "banned", "rate_limited"]
 
