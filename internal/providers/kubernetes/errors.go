@@ -15,10 +15,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// quotaText appears in the message when the ResourceQuota admission plugin rejects a request.
-// Nothing else distinguishes that rejection from other 403 responses, so this is the only place
+// These texts appear in the message when the ResourceQuota admission plugin rejects a request.
+// Nothing else distinguishes those rejections from other 403 responses, so this is the only place
 // where the provider inspects an error message.
-const quotaText = "exceeded quota"
+const (
+	quotaText = "exceeded quota"
+	// newQuotaText is sent until the controller manager has counted the usage of a new quota.
+	newQuotaText = "status unknown for quota"
+)
 
 // verdict is the classification of a failed request: its error class, an optional reason, and the
 // delay before a retry.
@@ -35,6 +39,7 @@ type verdict struct {
 //	no response                         transient, Unreachable
 //	401                                 denied      denied      denied
 //	403 with "exceeded quota"           quota       denied      permanent
+//	403 with "status unknown for quota" transient   denied      permanent
 //	403                                 permanent   denied      permanent
 //	404                                 permanent   transient   transient
 //	409, 410                            transient   transient   transient
@@ -70,6 +75,8 @@ func classify(err error) verdict {
 		return verdict{class: provider.ErrDenied}
 	case code == http.StatusForbidden && v == verbCreate && strings.Contains(status.Status().Message, quotaText):
 		return verdict{class: provider.ErrQuotaExceeded}
+	case code == http.StatusForbidden && v == verbCreate && strings.Contains(status.Status().Message, newQuotaText):
+		return verdict{class: provider.ErrTransient}
 	case code == http.StatusForbidden && (v == verbGet || v == verbList || v == verbWatch):
 		return verdict{class: provider.ErrDenied}
 	case code == http.StatusNotFound && v != verbCreate,
