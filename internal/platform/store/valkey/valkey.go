@@ -141,11 +141,12 @@ func (s *Store) evictionPolicy(ctx context.Context) string {
 	return ""
 }
 
-// checkMode returns store.ErrClusterMode if the server runs in cluster mode. It reads two keys of
-// different hash slots, which only such a server rejects. Asking with INFO or CLUSTER would need
-// another ACL permission.
+// checkMode returns store.ErrClusterMode if the server runs in cluster mode. It runs a script on two
+// keys of different hash slots, which only such a server rejects. MGET would not do, because Azure's
+// Enterprise clustering policy allows it across slots. INFO or CLUSTER would need another ACL permission.
 func (s *Store) checkMode(ctx context.Context) error {
-	err := s.client.MGet(ctx, s.meta+"{a}", s.meta+"{b}").Err()
+	err := s.client.Eval(ctx, "return 1", []string{s.meta + "{a}", s.meta + "{b}"}).Err()
+	// HasErrorPrefix ignores the "ERR " with which Azure begins its CROSSSLOT error.
 	for _, prefix := range []string{"CROSSSLOT", "CLUSTERDOWN", "MOVED", "SELECT is not allowed in cluster mode"} {
 		if redis.HasErrorPrefix(err, prefix) {
 			return store.ErrClusterMode
