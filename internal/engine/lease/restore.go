@@ -29,7 +29,9 @@ type restorer struct {
 	// leases now start at the load, so only this tells which of them is the newer.
 	storedStarts map[*record]time.Time
 	// misdated gets the keys of the entries whose times were corrected.
-	misdated   map[string]struct{}
+	misdated map[string]struct{}
+	// holdUntil is the end of the stored startup hold, or zero if the store has none.
+	holdUntil  time.Time
 	unreadable int
 }
 
@@ -261,7 +263,8 @@ func (r *restorer) bans(v *storedBans, t *entryTimes) {
 }
 
 func (r *restorer) runningHold(v *storedHold, t *entryTimes) {
-	if until := t.end(v.Until, v.longest(&r.ledger.o)); until.After(r.ledger.roster.hold.until) {
-		r.ledger.roster.hold.until = until
+	r.holdUntil = t.end(v.Until, v.longest(&r.ledger.o))
+	if r.holdUntil.After(r.ledger.roster.hold.until) {
+		r.ledger.roster.hold.until = r.holdUntil
 	}
 }

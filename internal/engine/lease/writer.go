@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"runtime"
 	"sync"
 	"time"
@@ -21,8 +20,8 @@ const (
 	storeCheck = 500 * time.Millisecond
 	// leadingPoll is how often a standby replica checks whether it has become the leader.
 	leadingPoll = 20 * time.Millisecond
-	// loadTimeouts is how long a load may stall, in multiples of Options.StoreTimeout, before the
-	// ledger serves without its store.
+	// loadTimeouts is how long the attempts to load may go without progress, in multiples of
+	// Options.StoreTimeout, before the ledger serves without its store.
 	loadTimeouts = 5
 	// loadTries is how often a load may fail before the ledger serves without its store. Serving
 	// without the store changes the epoch, which is too high a price for a brief fault.
@@ -40,8 +39,7 @@ type StoreStats struct {
 	Pending int
 	// Writes counts the written batches that had entries.
 	Writes uint64
-	// Failures counts the failed loads and writes. A load that fails without a timeout counts only
-	// from the attempt loadTries on.
+	// Failures counts the failed loads and writes. A failed load counts only from the attempt loadTries on.
 	Failures uint64
 	// WriteTime is the total time that the batches in Writes took.
 	WriteTime time.Duration
@@ -114,42 +112,51 @@ func (w *writer) run(ctx context.Context) (err error) {
 // load waits until this process is the leader, and then reads the store, retrying after failures.
 // It returns false if it gives up.
 func (w *writer) load(ctx context.Context) (bool, error) {
-	for pause, failures := time.Duration(0), 0; ; {
-		select {
-		case <-ctx.Done():
-			return false, nil
-		case <-time.After(pause):
-		}
+	if !w.awaitTerm(ctx, 0) {
+		return false, nil
+	}
 
-		pause = leadingPoll
-		if !w.leading() || !w.o.InTerm() { // loading the store would lock out a newer leader
-			continue
-		}
+	// Loading a large store may take any time, as long as entries keep arriving.
+	progress, stop := w.watchdog(loadTimeouts * w.o.StoreTimeout)
+	defer stop()
 
+	for tries := 1; ; tries++ {
 		start, r := time.Now(), newRestorer(w.ledger, w.cipher, w.misdated)
-		// Loading a large store may take any time, as long as entries keep arriving.
-		progress, stop := w.watchdog(loadTimeouts * w.o.StoreTimeout)
 		found, err := w.o.Store.Load(ctx, func(entries []store.Entry) {
 			r.restore(entries)
 			progress()
 		})
 
-		stop()
 		var format *store.FormatError
 		switch {
 		case errors.As(err, &format), errors.Is(err, store.ErrInUse), errors.Is(err, store.ErrClusterMode):
 			return false, err
 		case err == nil:
+			stop()
 			w.loadedAs(found, r, time.Since(start))
 			return true, nil
-		case ctx.Err() == nil:
-			var timeout net.Error
-			failures++
-			if failures >= loadTries || errors.As(err, &timeout) && timeout.Timeout() {
-				w.failed(err)
-			}
+		case ctx.Err() == nil && tries >= loadTries:
+			w.failed(err)
 		}
-		pause = storeCheck
+
+		if !w.awaitTerm(ctx, storeCheck) {
+			return false, nil
+		}
+	}
+}
+
+// awaitTerm waits for pause, and then until this process is the leader, because loading the store
+// would lock out a newer leader. It returns false if ctx ends first.
+func (w *writer) awaitTerm(ctx context.Context, pause time.Duration) bool {
+	for ; ; pause = leadingPoll {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(pause):
+		}
+		if w.leading() && w.o.InTerm() {
+			return true
+		}
 	}
 }
 
@@ -196,7 +203,12 @@ func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
 	w.rewrite, j.loaded = late || found.Epoch == "", true
 	if !w.rewrite {
 		w.ledger.epoch.Store(&found.Epoch)
-		w.ledger.roster.hold.begun = true // every lease is known, so skip the startup hold of capped proxies
+	}
+
+	// A complete store has every lease of a capped proxy, because none was granted without it. The
+	// only startup hold that is still needed is one that an earlier leader has not finished.
+	if found.Epoch != "" {
+		w.ledger.roster.hold = hold{until: r.holdUntil, begun: true}
 	}
 
 	switch {

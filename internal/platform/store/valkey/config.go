@@ -99,6 +99,11 @@ func init() { logging.Disable() } //nolint:gochecknoinits // the logger is a glo
 // requests that Load makes.
 const requestTimeout = 10 * time.Second
 
+// sentinelTimeout bounds the search for the primary. That search waits for every Sentinel, so the
+// first request fails after this time if one of them is silent. The next request uses a Sentinel
+// that has responded.
+const sentinelTimeout = 3 * time.Second
+
 // client returns a Valkey client that does not retry, because the lease ledger retries by itself.
 func (c Config) client() *redis.Client {
 	var secure *tls.Config
@@ -127,7 +132,7 @@ func (c Config) client() *redis.Client {
 	return redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName: c.Sentinel, SentinelAddrs: c.Addresses, SentinelPassword: password,
 		DB: c.Database, CredentialsProviderContext: credentials, TLSConfig: secure,
-		MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTimeout,
+		MaxRetries: -1, DialerRetries: 1, DialTimeout: sentinelTimeout, ReadTimeout: requestTimeout,
 		ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
 	})
 }
