@@ -185,6 +185,6 @@ func repeatedVendorNamesItsChanges(u *user) {
 	n.do("", bare+"--max-age 5m").reads(u.t, 0)
 	n.do("", bare).reads(u.t, 0, "spec.rotating.maxAge: 5m0s -> (unset)")
 	n.do("", vendor).reads(u.t, 0)
-	n.do("", bare+"--preset zyte").reads(u.t, 0, "spec.rotating.username: customer-")
+	n.do("", bare+"--preset zyte --price-per-request 0").reads(u.t, 0, "spec.rotating.username: customer-")
 	n.do("", "delete vendor meter").reads(u.t, 0)
 }

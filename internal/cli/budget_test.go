@@ -75,10 +75,14 @@ func TestCreate_APriceSelectsTheTier(t *testing.T) {
 	}
 }
 
-func TestCreateVendor_AnUnblockerGetsItsHeadersAndAWarningWithoutItsPrice(t *testing.T) {
+func TestCreateVendor_AnUnblockerGetsItsHeadersAndNeedsItsPrice(t *testing.T) {
+	args := createAcme("--preset", "zyte", "--header", "Zyte-Geolocation: DE", "--dry-run", "-o", "json")
+	if code, _, stderr := offline(t, "", args...); code != 2 || !strings.Contains(stderr, "needs --price-per-request") {
+		t.Errorf("without a price, the exit code is %d, and the notes are %q", code, stderr)
+	}
+
 	var vendor v1alpha1.Proxy
-	_, stdout, stderr := offline(t, "",
-		createAcme("--preset", "zyte", "--header", "Zyte-Geolocation: DE", "--dry-run", "-o", "json")...)
+	_, stdout, stderr := offline(t, "", append(args, "--price-per-request", "0.001")...)
 	if err := json.Unmarshal([]byte(stdout), &vendor); err != nil {
 		t.Fatal(err, stderr)
 	}
@@ -87,9 +91,8 @@ func TestCreateVendor_AnUnblockerGetsItsHeadersAndAWarningWithoutItsPrice(t *tes
 		{Name: "Zyte-Disable-Follow-Redirect", Value: "true"},
 		{Name: "Zyte-Geolocation", Value: "DE"},
 	}
-	if got := vendor.Spec.Rotating.Headers; !slices.Equal(got, want) ||
-		!strings.Contains(stderr, "pass --price-per-request") {
-		t.Errorf("the headers are %v, and the notes %q", got, stderr)
+	if got := vendor.Spec.Rotating.Headers; !slices.Equal(got, want) {
+		t.Errorf("the headers are %v", got)
 	}
 }
 
@@ -99,7 +102,7 @@ func TestCreateVendor_ErrorsAreFreeOnlyWithThePresetZyteOrTheFlag(t *testing.T) 
 		"--preset brightdata": "false 0s", "--preset brightdata --free-errors --response-timeout 3m": "true 3m0s",
 	} {
 		var vendor v1alpha1.Proxy
-		_, stdout, stderr := offline(t, "", createAcme(append(strings.Fields(flags), "--dry-run", "-o", "json")...)...)
+		_, stdout, stderr := offline(t, "", createAcme(strings.Fields(flags+" --price-per-request 0.001 --dry-run -o json")...)...)
 		if err := json.Unmarshal([]byte(stdout), &vendor); err != nil {
 			t.Fatal(err, stderr)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
@@ -98,10 +97,6 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 			return nil, exit.Usagef("--preset: %w, or describe the vendor with --username-template", err)
 		}
 		warnIfDeprecated(o.Notes, base)
-		if base.BillsRequests && o.prices.PerRequest == "" {
-			output.Warn(o.Notes,
-				base.Name+" bills each request; pass --price-per-request, so that budgets count those and the gateway sends none of its own")
-		}
 	}
 
 	r := base.Spec(o.given.Duration("max-age", o.maxAge))
@@ -145,6 +140,10 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 	}
 	if err := o.limits().Check(r); err != nil {
 		return nil, exit.Usagef("%w", err)
+	}
+	if base.BillsRequests && o.prices.PerRequest == "" {
+		return nil, exit.Usagef("--preset %s needs --price-per-request, because that vendor bills each request, "+
+			"and the gateway would otherwise use it like a free proxy", base.Name)
 	}
 	return r, nil
 }
