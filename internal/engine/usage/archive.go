@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"maps"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -16,11 +15,6 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// keepHours is how long an Archive keeps usage by the hour. After that, it adds each hour to
-	// its day in UTC.
-	keepHours = 2 * day
-	// keepDays is how long an Archive keeps usage by the day.
-	keepDays = 35 * day
 	// maxName is the maximum length in bytes of the name of a principal, site or group.
 	maxName = 512
 )
@@ -45,9 +39,10 @@ const (
 	ByHour By = "hour"
 )
 
-// Archive keeps 35 days of usage and its cost, by principal and site and by principal and group. It
-// is a keeper.Content, and is safe for concurrent use. The first call in each hour compresses the
-// previous hour, which takes time in proportion to that hour's number of series.
+// Archive keeps 35 days of usage and its cost, by principal and site and by principal and group.
+// Days without traffic do not count. It is a keeper.Content, and is safe for concurrent use.
+// The first call in each hour compresses the previous hour, which takes time in proportion to that
+// hour's number of series.
 type Archive struct {
 	clock clock.PassiveClock
 	log   logr.Logger
@@ -57,6 +52,9 @@ type Archive struct {
 	// blocks holds the compressed usage of earlier hours and days, and of the part of the current
 	// hour that an earlier leader has counted. The bytes of a block are never modified.
 	blocks map[period][]byte
+	// active has the starts of the hours and days in which the operator has counted traffic, as Unix
+	// times. The others have only the hourly prices that it has charged for its downtime.
+	active map[int64]struct{}
 	meter  meter
 	probes money.Till
 	saving saving
@@ -77,7 +75,7 @@ func (p period) end() time.Time { return time.Unix(p.start, 0).Add(p.span) }
 // before Loaded has been called.
 func NewArchive(c clock.PassiveClock, log logr.Logger) *Archive {
 	return &Archive{
-		clock: c, log: log, current: newHour(c.Now()), blocks: map[period][]byte{},
+		clock: c, log: log, current: newHour(c.Now()), blocks: map[period][]byte{}, active: map[int64]struct{}{},
 		saving: saving{restored: map[string][]byte{}, dirty: map[period]struct{}{}},
 	}
 }
@@ -130,6 +128,9 @@ func (a *Archive) advanceLocked(now time.Time) {
 
 	a.accrueLocked(a.current.end())
 	a.closeLocked(a.current)
+	if len(a.current.groups.pages) > 0 {
+		a.active[a.current.start.Unix()] = struct{}{}
+	}
 	a.current = newHour(now)
 	a.catchUpLocked(a.meter.until, a.current.start, a.meter.rates)
 	a.meter.until = later(a.meter.until, a.current.start)
@@ -152,32 +153,6 @@ func (a *Archive) putLocked(p period, block []byte) {
 	a.blocks[p] = block
 	if block == nil {
 		delete(a.blocks, p)
-	}
-}
-
-// firstHourLocked returns the start of the oldest hour that is kept.
-func (a *Archive) firstHourLocked() time.Time { return a.current.start.Add(-keepHours) }
-
-// firstDayLocked returns the start of the oldest day that is kept.
-func (a *Archive) firstDayLocked() time.Time { return a.current.start.Add(-keepDays).Truncate(day) }
-
-// ageLocked merges the hourly blocks that are older than keepHours into daily blocks, and drops the
-// blocks that are older than keepDays.
-func (a *Archive) ageLocked() {
-	moved := map[period][][]byte{}
-	for p, block := range maps.Clone(a.blocks) {
-		switch {
-		case !p.end().After(a.firstDayLocked()):
-			a.putLocked(p, nil)
-		case p.span == time.Hour && !p.end().After(a.firstHourLocked()):
-			into := period{p.by, time.Unix(p.start, 0).Truncate(day).Unix(), day}
-			moved[into] = append(moved[into], block)
-			a.putLocked(p, nil)
-		}
-	}
-
-	for p, hours := range moved {
-		a.putLocked(p, combine(nil, append(hours, a.blocks[p])...))
 	}
 }
 

@@ -89,14 +89,17 @@ func member(pool string, perHour money.Amount) *fleet.Proxy {
 func TestArchive_KeepsHoursForTwoDaysAndDaysFor35(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	for range 40*4 + 1 {
-		r.Add("a", "shop.example", own, requests(1))
-		r.clock.Step(6 * time.Hour)
+	for hour := range (40*4 + 1) * 6 {
+		r.AddProbe(member("own", 0), money.Traffic{Bytes: 1})
+		if hour%6 == 0 {
+			r.Add("a", "shop.example", own, requests(1))
+		}
+		r.clock.Step(time.Hour)
 		r.save(false)
 	}
 
 	r.clock.Step(30 * time.Minute)
-	if len(r.stored) != 2*(34+8) {
+	if len(r.stored) != 2*(34+48) {
 		t.Errorf("the store has %d entries", len(r.stored))
 	}
 
@@ -232,12 +235,15 @@ func TestArchive_ARewriteCountsNothingTwiceInAStoreThatWentBack(t *testing.T) {
 	r := newRig(t)
 	r.Add("a", "shop.example", own, requests(1))
 	r.save(false)
-	r.clock.Step(3 * day)
+	for range 3 * 24 {
+		r.clock.Step(time.Hour)
+		r.AddProbe(member("own", 0), money.Traffic{Bytes: 1})
+	}
 	r.Changes(false, r.clock.Now()) // the store loses the batch that moves the hour into its day
 	r.save(true)
 	r.start()
 	r.load()
-	r.want(Query{By: BySite}, map[string]string{"shop.example": "1 for 0"})
+	r.want(Query{By: BySite, Principal: "a"}, map[string]string{"shop.example": "1 for 0"})
 }
 
 func TestArchive_BadInputCostsOnlyItself(t *testing.T) {

@@ -38,7 +38,10 @@ func TestStoredFormat_MatchesTheReleasedOne(t *testing.T) {
 
 	r := newRig(t)
 	r.Add("a", "old.example", vendor, each)
-	r.clock.Step(3 * day)
+	for range 3 * 24 { // The first hour joins its day only after two days with traffic.
+		r.active[r.clock.Now().Unix()] = struct{}{}
+		r.clock.Step(time.Hour)
+	}
 	r.SetFleet([]*fleet.Proxy{member("own", 26*money.Unit)})
 	r.Add("b", "new.example", own, each)
 	r.clock.Step(30 * time.Minute)

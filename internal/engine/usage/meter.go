@@ -2,6 +2,7 @@ package usage
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -138,4 +139,26 @@ func (a *Archive) catchUpLocked(from, to time.Time, r rates) {
 		}
 		from = until
 	}
+}
+
+// correctChargesLocked undoes what a previous leader with a wrong clock has done to the hourly
+// prices. That leader has charged them up to charged, and active has the stored hours and days with
+// traffic. It returns the time from which the prices are still to be charged.
+func (a *Archive) correctChargesLocked(charged time.Time, active map[int64]struct{}) time.Time {
+	now, next := a.current.start.Unix(), int64(math.MaxInt64)
+	for start := range active {
+		if start > now {
+			next = min(next, start)
+		} else if !charged.IsZero() {
+			charged = later(charged, time.Unix(start, 0)) // Its clock was behind if this is later.
+		}
+	}
+
+	// A leader whose clock was ahead has taken the time before its start for an outage.
+	for p := range a.blocks {
+		if now < p.start && p.start < next {
+			a.putLocked(p, nil)
+		}
+	}
+	return charged
 }

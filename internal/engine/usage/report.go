@@ -28,7 +28,7 @@ type Query struct {
 }
 
 // Report has the usage from Since to Until. That is the range of the query, widened to the hours
-// and days in which usage is kept, and limited to the last 35 days.
+// and days in which usage is kept, and limited to the days that are kept.
 type Report struct {
 	Since time.Time
 	Until time.Time
@@ -148,7 +148,7 @@ func (a *Archive) selected(q Query) (selection, error) {
 // days. The last daily block ends where the hourly blocks begin.
 func (a *Archive) widenLocked(since, until time.Time) (_, _ time.Time) {
 	firstHour := a.firstHourLocked()
-	since = later(since, a.firstDayLocked()).Truncate(time.Hour)
+	since = later(since, a.keptFromLocked(day, keepDays)).Truncate(time.Hour)
 	if since.Before(firstHour) {
 		since = since.Truncate(day)
 	}

@@ -3,6 +3,8 @@ package usage
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,9 +21,9 @@ const (
 	// charged. Its value is the byte blockVersion and then that time (meter.until), as a varint of
 	// Unix nanoseconds.
 	chargedKey = keyPrefix + "charged"
-	// storeTTL is how long the store keeps an entry after the end of the hour or day that the entry
-	// covers. It is a day longer than keepDays, because the oldest day is kept as a whole.
-	storeTTL = keepDays + day
+	// storeTTL keeps the store from expiring an entry by a clock that may be wrong. The Archive
+	// deletes its entries itself.
+	storeTTL = 100 * 365 * day
 )
 
 // saving tracks what an Archive has loaded from its store, and what it still has to write.
@@ -79,13 +81,16 @@ func (a *Archive) Restore(entries []store.Entry) {
 func (a *Archive) Loaded() {
 	var u unpacker
 	var charged time.Time
-	blocks := map[period][]byte{}
+	blocks, active := map[period][]byte{}, map[int64]struct{}{}
 	for key, value := range a.takeRestored() {
 		p, ok := parsePeriod(key)
 		if key == chargedKey {
 			charged, ok = parseCharged(value)
-		} else if _, err := u.unpack(value); ok && err == nil {
+		} else if lines, err := u.unpack(value); ok && err == nil {
 			blocks[p] = value
+			if slices.ContainsFunc(lines, func(l line) bool { return l.principal != Idle }) {
+				active[p.start] = struct{}{}
+			}
 		} else {
 			ok = false
 		}
@@ -94,7 +99,7 @@ func (a *Archive) Loaded() {
 			a.log.Info("WARNING: an entry of the usage store cannot be read and is ignored", "key", key)
 		}
 	}
-	a.adopt(blocks, charged)
+	a.adopt(blocks, active, charged)
 }
 
 func (a *Archive) takeRestored() map[string][]byte {
@@ -105,11 +110,12 @@ func (a *Archive) takeRestored() map[string][]byte {
 	return restored
 }
 
-func (a *Archive) adopt(blocks map[period][]byte, charged time.Time) {
+func (a *Archive) adopt(blocks map[period][]byte, active map[int64]struct{}, charged time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
 	a.advanceLocked(a.clock.Now())
+	maps.Copy(a.active, active)
 	for p, block := range blocks {
 		if own := a.blocks[p]; own != nil {
 			a.putLocked(p, combine(nil, block, own))
@@ -119,7 +125,7 @@ func (a *Archive) adopt(blocks map[period][]byte, charged time.Time) {
 	}
 
 	a.saving.loaded = true
-	a.meter.outageFrom = charged
+	a.meter.outageFrom = a.correctChargesLocked(charged, active)
 	a.chargeOutageLocked()
 	a.ageLocked()
 }
@@ -138,7 +144,7 @@ func (a *Archive) Changes(all bool, now time.Time) []store.Entry {
 
 	var entries []store.Entry
 	for p, block := range c.blocks {
-		entries = append(entries, store.Entry{Key: p.key(), Value: block, TTL: p.end().Add(storeTTL).Sub(now)})
+		entries = append(entries, store.Entry{Key: p.key(), Value: block, TTL: storeTTL})
 	}
 
 	if !c.charged.IsZero() {

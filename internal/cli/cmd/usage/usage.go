@@ -43,8 +43,8 @@ func New(f *factory.Factory) *cobra.Command {
 		Short: "Show pages, traffic and cost by site, group, principal, day or hour",
 		Long: `Show the traffic through gateways and its cost, with the largest cost first, or
 by UTC time. A group is a pool, an imported source or a single proxy. The operator
-keeps hourly totals for two days and daily totals for 35 days. It widens the range
-to whole hours or days.
+keeps hourly totals for two days and daily totals for the last 35 days on which it
+has run. It widens the range to whole hours or days.
 
 PAGES counts the inspected requests that got a normal response, and BLOCKED is
 the share of inspected requests that ended banned or rate limited. A tunnel
