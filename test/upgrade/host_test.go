@@ -31,7 +31,7 @@ func TestUpgrade_ReplacesNoInstanceAndLosesNoPage(t *testing.T) {
 		"local-auth":    local + withLogin,
 		"vm":            vm,
 		"vm-auth":       vm + withLogin + ", cloudInit: {secretRef: {name: squid}}",
-		"external":      external + h.forwardProxy("127.0.142.3", false) + "}",
+		"external":      external + h.forwardProxy("127.0.142.3", false) + `}, price: {perHour: "0.01"}`, // It must stay in tier 0.
 		"external-auth": external + h.forwardProxy("127.0.142.4", true) + "}" + withLogin,
 	})
 	awaitProviders(h.sh, "host", "cloud")
