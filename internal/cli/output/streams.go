@@ -5,12 +5,16 @@ package output
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"io"
 	"os"
 
 	"golang.org/x/term"
 	"sigs.k8s.io/yaml"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // Format is a value of --output.
@@ -42,22 +46,21 @@ func IsTerminal(stream any) bool {
 
 // Print writes value as JSON or YAML. For any other format it calls text.
 func (s Streams) Print(value any, text func()) error {
-	switch s.Format {
-	case JSON:
-		e := json.NewEncoder(s.Out)
-		e.SetIndent("", "  ")
-		e.SetEscapeHTML(false)
-		return e.Encode(value)
-	case YAML:
-		data, err := yaml.Marshal(value)
-		if err == nil {
-			_, err = s.Out.Write(data)
-		}
-		return err
-	default:
+	if s.Format != JSON && s.Format != YAML {
 		text()
 		return nil
 	}
+
+	data, err := jsonv2.Marshal(value, json.DefaultOptionsV1(), pricing.StateTiers,
+		jsontext.EscapeForHTML(false), jsontext.WithIndent("  "))
+	data = append(data, '\n')
+	if err == nil && s.Format == YAML {
+		data, err = yaml.JSONToYAML(data)
+	}
+	if err == nil {
+		_, err = s.Out.Write(data)
+	}
+	return err
 }
 
 // PrintManifest prints one object for epx apply and kubectl apply. The default format is YAML.

@@ -24,11 +24,8 @@ func normalize(o Object) {
 				return rate, err == nil
 			})
 		}
-	case kindProxy:
-		quoteNumbers(child(spec, "price"), "perGB", "perHour", "perRequest")
-	case v1alpha1.KindProxyPool:
-		template := child(child(spec, "template"), "spec")
-		quoteNumbers(child(template, "price"), "perGB", "perHour", "perRequest")
+	case kindProxy, v1alpha1.KindProxyPool:
+		quoteNumbers(child(proxySpec(o.Unstructured), "price"), "perGB", "perHour", "perRequest")
 	}
 }
 

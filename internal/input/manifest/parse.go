@@ -41,6 +41,8 @@ type Object struct {
 	Row bool
 	// Path is that of its file. Parse leaves it empty.
 	Path string
+	// tierIsFilled says that the file states no tier, and that Parse has derived one from the price.
+	tierIsFilled bool
 }
 
 // String returns the kind and the name.
@@ -164,12 +166,13 @@ func objectsOf(document []byte) (objects []Object, err error) {
 		objects = append(objects, found...)
 	}
 
-	for _, o := range objects {
+	for i, o := range objects {
 		if err := checkObject(o.Unstructured); err != nil {
 			return nil, err
 		}
 
 		normalize(o)
+		objects[i].fillTier()
 		// What epx get prints can be applied again, also elsewhere.
 		for _, field := range []string{
 			"managedFields", "resourceVersion", "uid", "creationTimestamp", "generation", "finalizers",

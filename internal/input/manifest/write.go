@@ -42,7 +42,8 @@ func Check(ctx context.Context, c client.Client, file Object) (Write, error) {
 		w.wanted = withRow(live, file.Unstructured)
 	case hasSpec:
 		w.base = live
-		w.wanted, w.Kept = merge(live, file.Unstructured)
+		w.File.Unstructured = file.keepingTierOf(live)
+		w.wanted, w.Kept = merge(live, w.File.Unstructured)
 	default:
 		w.dropped = droppedKeys(live, file.Unstructured)
 	}
@@ -67,7 +68,7 @@ func CheckElsewhere(ctx context.Context, c client.Client, file Object) (Write, e
 // CheckEdit plans the write of the differences between shown and edited, whichever tool manages
 // those fields. What others have changed in the meantime stays.
 func CheckEdit(ctx context.Context, c client.Client, shown, edited Object) (Write, error) {
-	w := Write{File: edited, base: shown.Unstructured, wanted: edited.Unstructured}
+	w := Write{File: edited, base: shown.Unstructured, wanted: edited.keepingTierOf(shown.Unstructured)}
 	live, err := read(ctx, c, edited)
 	if err == nil {
 		err = w.check(ctx, c, live)

@@ -43,6 +43,9 @@ An object's spec becomes what the file says. A field that another tool manages
 stays unless the file sets it, and null removes it. Labels, annotations and the
 keys of a Secret are removed only if an earlier file has set them.
 
+If the file has a price for traffic and no tier, a new object gets the default of
+--tier, and a stored one keeps its tier.
+
 Prices, costs, sizes and rates can be written as in flags, such as 12.5, 50 GB
 or 9 / s. kubectl takes only the stored forms, such as "12.5", 50G and 9/s.`,
 		Example: `  epx create pool de --provider cloud --dry-run > de.yaml
