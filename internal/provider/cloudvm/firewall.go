@@ -46,22 +46,32 @@ func (f Firewall) Check(block provider.Block) error {
 	case !f.Manage && len(f.SourceRanges) > 0:
 		return block.Errorf("firewall.sourceRanges",
 			"has no effect without firewall.manage; list the networks that your own rules allow in firewall.existingSourceRanges")
-	case !f.Manage && len(f.Ports) > 0:
-		return block.Errorf("firewall.ports", "has no effect without firewall.manage")
-	case len(f.Ports) > maxPorts:
-		return block.Errorf("firewall.ports", "%d entries, at most %d are allowed", len(f.Ports), maxPorts)
 	}
 
-	for i, port := range f.Ports {
-		if port < 1 || port > 65535 {
-			return block.Errorf(fmt.Sprintf("firewall.ports[%d]", i), "%d is not within 1 to 65535", port)
-		}
+	if err := CheckPorts(block, f.Manage, f.Ports); err != nil {
+		return err
 	}
-
 	if f.Manage {
 		return checkRanges(block, "firewall.sourceRanges", f.SourceRanges)
 	}
 	return checkRanges(block, "firewall.existingSourceRanges", f.ExistingSourceRanges)
+}
+
+// CheckPorts validates firewall.ports.
+func CheckPorts(block provider.Block, managed bool, ports []int32) error {
+	switch {
+	case !managed && len(ports) > 0:
+		return block.Errorf("firewall.ports", "has no effect without firewall.manage")
+	case len(ports) > maxPorts:
+		return block.Errorf("firewall.ports", "%d entries, at most %d are allowed", len(ports), maxPorts)
+	}
+
+	for i, port := range ports {
+		if port < 1 || port > 65535 {
+			return block.Errorf(fmt.Sprintf("firewall.ports[%d]", i), "%d is not within 1 to 65535", port)
+		}
+	}
+	return nil
 }
 
 func checkRanges(block provider.Block, key string, ranges []netip.Prefix) error {

@@ -67,6 +67,9 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	s.Warn(provider.ClientsWarning("firewall.sourceRanges", p.config.Firewall.SourceRanges))
 	s.Warn(provider.ClientsWarning("firewall.existingSourceRanges", p.config.Firewall.ExistingSourceRanges))
 	s.Warn(p.config.rangesWarning())
+	if warning := p.rule.deny.warning.Load(); warning != nil {
+		s.Warn(*warning)
+	}
 	p.headroom(ctx, s.Details)
 	return []provider.TargetStatus{s}
 }

@@ -84,11 +84,14 @@ type ServiceAccount struct {
 // rules allow.
 type Firewall struct {
 	// Manage makes the operator maintain a rule that allows SourceRanges to reach VMs with the
-	// network tag.
+	// network tag, and a second one that denies SSH and RDP.
 	Manage bool `json:"manage"`
 	// SourceRanges lists the IPv4 networks of the crawlers, the gateways and the operator. It
 	// requires Manage.
 	SourceRanges []netip.Prefix `json:"sourceRanges"`
+	// Ports lists up to 10 TCP ports that SourceRanges may reach besides those of the proxies, such
+	// as 22 for SSH. It requires Manage.
+	Ports []int32 `json:"ports"`
 	// ExistingSourceRanges declares the IPv4 networks that your own rules allow, which permits Proxies
 	// without credentials. The operator does not verify it. It cannot be combined with Manage.
 	ExistingSourceRanges []netip.Prefix `json:"existingSourceRanges"`

@@ -96,6 +96,8 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"labels: {proxy-operator-uid: x}", "labels", "reserved for the operator"},
 		{"labels: {proxy-operator-other: x}", "labels", "reserved for the operator"},
 		{"labels: {" + many(49, "l%d: x") + "}", "labels", "49"},
+		{"firewall: {ports: [22]}", "firewall.ports", "firewall.manage"},
+		{"firewall: {manage: true, sourceRanges: [192.0.2.0/24], ports: [0]}", "firewall.ports[0]", "1 to 65535"},
 		{"firewall: {manage: true}", "firewall.sourceRanges", "crawlers"},
 		{"firewall: {sourceRanges: [192.0.2.0/24]}", "firewall.sourceRanges", "firewall.manage"},
 		{ranges("0.0.0.0/0"), "firewall.sourceRanges[0]", "allows too many addresses"},

@@ -41,6 +41,9 @@
 // VMs are created. No call waits for a change of the rule: the next list or Create reads the
 // operation. Check reports a failed change until a retry succeeds.
 //
+// A second rule denies SSH and RDP to the same instances, because the network default opens them to
+// everybody. It has the same lifetime. If it cannot be set, Check warns and VMs are still created.
+//
 // A proxy with an external address is rejected unless access to it is restricted: by credentials, by the
 // managed rule, or by existing rules that the configuration declares in firewall.existingSourceRanges.
 package gcp

@@ -53,6 +53,8 @@ type rule struct {
 	// creations, which a list may not show yet, keyed by creation attempt.
 	used usage
 	soon map[string]opening
+
+	deny denyRule
 }
 
 // admit opens port in the managed firewall rule before the VM that will listen on it is created.
@@ -68,23 +70,29 @@ func (p *Provider) admit(ctx context.Context, ref provider.Ref, port int32) erro
 	defer r.release()
 
 	r.soon[attemptAt(ref.ID, ref.Attempt)] = opening{port, p.window.Clock.Now()}
+	if err := p.open(ctx, port); err != nil {
+		return err
+	}
+	p.denyLogins(ctx, true)
+	return r.blocked(port)
+}
+
+// open adds port to the rule, and closes no other port.
+func (p *Provider) open(ctx context.Context, port int32) error {
+	r := &p.rule
 	if err := p.know(ctx); err != nil {
 		return err
 	}
 	if slices.Contains(r.ports, port) {
-		return r.blocked(port)
+		return nil
 	}
 
 	want := p.expected()
 	maps.Copy(want, r.used.ports)
-	for _, port := range r.ports {
+	for _, port := range slices.Concat(r.ports, p.config.Firewall.Ports) {
 		want[port] = true
 	}
-
-	if err := p.set(ctx, want); err != nil {
-		return err
-	}
-	return r.blocked(port)
+	return p.set(ctx, want)
 }
 
 // settle updates the firewall rule to the ports that a VM list found in use, and deletes the rule
@@ -122,6 +130,16 @@ func (p *Provider) settle(ctx context.Context, used usage) {
 		for _, port := range r.ports {
 			want[port] = true
 		}
+	}
+
+	if len(want) > 0 {
+		for _, port := range p.config.Firewall.Ports {
+			want[port] = true
+		}
+	}
+	if len(want) > 0 || used.complete {
+		// It comes second, so that the rule for clients gets the last unit of a quota.
+		defer p.denyLogins(ctx, len(want) > 0)
 	}
 
 	if len(want) == 0 && r.ports == nil || len(want) > 0 && slices.Equal(slices.Sorted(maps.Keys(want)), r.ports) {

@@ -32,6 +32,9 @@ func checkFirewall(block provider.Block, c Config) error {
 			"network %q belongs to project %q, but the operator manages rules only in project %q; set this to false and create the rule in the network's project",
 			c.Network, m[1], c.Project)
 	}
+	if err := cloudvm.CheckPorts(block, f.Manage, f.Ports); err != nil {
+		return err
+	}
 	if err := checkRanges(block, "firewall.sourceRanges", f.SourceRanges); err != nil {
 		return err
 	}

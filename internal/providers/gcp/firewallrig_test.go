@@ -1,6 +1,7 @@
 package gcp_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,8 +26,15 @@ func newManaged(t *testing.T, opts gcpemulator.Options) (*world, *gcp.Provider) 
 	return w, w.provider()
 }
 
-// rules returns the project's firewall rules.
+// rules returns the project's firewall rules, except for those that deny SSH.
 func (w *world) rules() []*compute.Firewall {
+	w.t.Helper()
+	return slices.DeleteFunc(w.allRules(), isDenyRule)
+}
+
+func isDenyRule(f *compute.Firewall) bool { return strings.HasSuffix(f.Name, "-deny") }
+
+func (w *world) allRules() []*compute.Firewall {
 	w.t.Helper()
 	list, err := w.sdk().Firewalls.List("project-a").Context(w.t.Context()).Do()
 	must(w.t, err)

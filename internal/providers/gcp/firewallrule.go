@@ -84,13 +84,18 @@ func (p *Provider) unfit(f *compute.Firewall) bool {
 	return lastOf(f.Network) != lastOf(p.config.Network) || f.Direction != ingress || len(f.Denied) > 0
 }
 
+// hasOtherSelectors reports whether f selects traffic by more than source ranges and target tags.
+func hasOtherSelectors(f *compute.Firewall) bool {
+	return len(f.SourceTags)+len(f.SourceServiceAccounts)+len(f.TargetServiceAccounts)+len(f.DestinationRanges) > 0
+}
+
 // portsOf returns the individual TCP ports that f allows, sorted. same reports whether everything
 // else in f matches the desired rule.
 func (p *Provider) portsOf(f *compute.Firewall) (ports []int32, same bool) {
 	same = slices.Equal(slices.Sorted(slices.Values(f.SourceRanges)), p.wanted(nil).SourceRanges) &&
 		slices.Equal(f.TargetTags, []string{p.config.NetworkTag}) && !p.unfit(f) &&
 		!f.Disabled && f.Priority == priority &&
-		len(f.SourceTags)+len(f.SourceServiceAccounts)+len(f.TargetServiceAccounts)+len(f.DestinationRanges) == 0 &&
+		!hasOtherSelectors(f) &&
 		len(f.Allowed) == 1 && f.Allowed[0].IPProtocol == "tcp" && len(f.Allowed[0].Ports) > 0
 	ports = []int32{}
 	for _, a := range f.Allowed {

@@ -100,7 +100,8 @@ func TestCalls_FirewallRequestsHaveSpans(t *testing.T) {
 	w, p := newTraced(t, func(w *world) { w.firewall = managed })
 	req := w.secret()
 	p.Create(req, w.ref(req, 1)).WantRequests(resources, "GET instances 404",
-		"GET disks 404", "GET firewalls 404", "POST firewalls 200", "POST instances 200")
+		"GET disks 404", "GET firewalls 404", "POST firewalls 200", "GET firewalls 404", "POST firewalls 200",
+		"POST instances 200")
 	// The last request reads the operation that created the firewall rule.
 	p.List().WantRequests(resources, "GET disks 200", "GET instances 200", "GET operations 200")
 }
