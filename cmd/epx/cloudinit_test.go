@@ -74,8 +74,8 @@ func TestCreatePool_CloudInit(t *testing.T) {
 		{flags: "--provider local --no-auth"},
 		{flags: "--provider cloud --kubeconfig missing", warns: true},
 		{flags: "--provider cloud --kubeconfig tenant --zone us-central1-a", warns: true},
-		{flags: "--provider cloud --kubeconfig tenant --cloud-init default", template: config.CloudInitV1},
-		{flags: "--provider cloud --kubeconfig missing --cloud-init default", template: config.CloudInitV1},
+		{flags: "--provider cloud --kubeconfig tenant --cloud-init default", template: config.CloudInit},
+		{flags: "--provider cloud --kubeconfig missing --cloud-init default", template: config.CloudInit},
 		{flags: "--provider cloud --kubeconfig missing --cloud-init default --tls", template: config.CloudInit},
 	} {
 		r := u.run("", strings.Fields("create pool de --dry-run -o json "+c.flags)...)

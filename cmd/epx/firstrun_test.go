@@ -127,7 +127,7 @@ func TestCreatePool_FirstRunOnACloud(t *testing.T) {
 	mishap("the pool fills maxInstances", fakecloud.DigitalOcean, func(t *testing.T, u *user, c *emulatedCloud) {
 		c.serve(workingProxy(t, u.origin))
 		c.addProvider("full", 3, publicRange)
-		u.run("", c.createPool("full", "--replicas=3", "--rotate-after-bans=1")...).reads(t, 0,
+		u.run("", c.createPool("full", "--replicas=3", "--rotate-after-bans=1", "--tls=false")...).reads(t, 0,
 			"Warning: the provider full has maxInstances 3, so the pool full cannot rotate",
 			"Raise maxInstances to 4", "Created the pool")
 		again := u.run("", c.createPool("full", "--replicas=3", "--dry-run")...)
@@ -151,8 +151,8 @@ func TestCreatePool_FirstRunOnACloud(t *testing.T) {
 		c.SetAccount(fakecloud.AWS.NewAccount())
 		c.serve(workingProxy(t, u.origin))
 		c.addProvider("young", 0, publicRange)
-		u.run("", c.createPool("young", "--replicas=3")...).reads(t, 1, "epx: ", "QuotaExceeded", "vCPU",
-			"Each is billed", "epx delete pool young\n")
+		u.run("", c.createPool("young", "--replicas=3", "--tls=false")...).reads(t, 1, "epx: ", "QuotaExceeded",
+			"vCPU", "Each is billed", "epx delete pool young\n")
 		eventually.True(t, "the refused member being left out of the count", func() bool {
 			return strings.Contains(u.run("", "scale", "pool", "young", "--replicas=3", "--timeout=1ms").stderr,
 				"has 2 running instances. Each is billed")
@@ -193,7 +193,7 @@ func TestCreatePool_FirstRunOnACloud(t *testing.T) {
 			w.WriteHeader(http.StatusProxyAuthRequired)
 		}))
 		c.addProvider("login", 0, publicRange)
-		u.interruptAt("likely cause", c.createPool("login")...).reads(t, 130,
+		u.interruptAt("likely cause", c.createPool("login", "--tls=false")...).reads(t, 130,
 			"ProxyAuthFailed", "likely cause: the VM has other credentials")
 
 		var members []proxy

@@ -51,6 +51,7 @@ spec:
   cloudInit:
     secretRef:
       name: proxy-cloud-init # kubectl apply -k config/cloud-init
+      key: user-data-v2
   attributes:
     country: de
   auth:

@@ -15,6 +15,7 @@ spec:
       cloudInit:
         secretRef:
           name: proxy-cloud-init
+          key: user-data-v2
       auth:
         secretRef:
           name: proxy-credentials

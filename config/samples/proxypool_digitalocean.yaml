@@ -13,6 +13,7 @@ spec:
       cloudInit:
         secretRef:
           name: proxy-cloud-init
+          key: user-data-v2
       auth:
         secretRef:
           name: proxy-credentials

@@ -21,6 +21,7 @@ spec:
       cloudInit:
         secretRef:
           name: proxy-cloud-init # kubectl apply -k config/cloud-init
+          key: user-data-v2
       auth:
         secretRef:
           name: sample-gcp-credentials

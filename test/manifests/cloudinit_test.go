@@ -50,8 +50,8 @@ func TestCloudInit_SamplesReferToTheSecretWithTheTemplate(t *testing.T) {
 				if name, _, _ := unstructured.NestedString(cloudInit, "secretRef", "name"); name != secret.Name {
 					t.Errorf("%s refers to the Secret %q, want %s", file, name, secret.Name)
 				}
-				if key, found, _ := unstructured.NestedString(cloudInit, "secretRef", "key"); found {
-					t.Errorf("%s refers to the key %q, so applying it again would replace the VMs of its earlier version", file, key)
+				if key, _, _ := unstructured.NestedString(cloudInit, "secretRef", "key"); string(secret.Data[key]) != shipped.CloudInit {
+					t.Errorf("%s refers to the key %q, which does not have the current template", file, key)
 				}
 			}
 		}

@@ -5,11 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
-	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/config"
@@ -39,9 +36,8 @@ type VMOptions struct {
 	// decides.
 	CloudInit string
 	NoAuth    bool
-	// DryRun says that the result is only printed, as a pool with the name Pool.
+	// DryRun says that the result is only printed.
 	DryRun bool
-	Pool   string
 }
 
 // CompleteVM gives the members of a pool their cloud-init, and the placement defaults of their
@@ -73,12 +69,6 @@ func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1a
 		return err
 	}
 
-	if choice == CloudInitDefault && vm.DryRun && spec.TLS == nil && mayHaveCloudInitV1(ctx, f, vm.Pool) {
-		fmt.Fprintln(f.Notes,
-			"Printing version 1 of the cloud-init template, because a pool with this name may use it and version 2 would replace its VMs.")
-		template.Inline = config.CloudInitV1
-	}
-
 	defaults := ptr.Deref(providerType.Cloud, catalog.Cloud{})
 	if template == nil {
 		defaults.Image = "" // The default image contains no proxy.
@@ -97,31 +87,6 @@ func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1a
 	at.MachineType, at.Image = cmp.Or(at.MachineType, defaults.MachineType), cmp.Or(at.Image, defaults.Image)
 	spec.CloudInit, spec.Placement = template, UnlessZero(at)
 	return nil
-}
-
-// mayHaveCloudInitV1 reports whether the output of a dry run may be applied to a pool that has the
-// previous built-in template. It is true if the pool cannot be read.
-func mayHaveCloudInitV1(ctx context.Context, f *factory.Factory, name string) bool {
-	hasV1 := func(pool v1alpha1.ProxyPool) bool {
-		return ptr.Deref(pool.Spec.Template.Spec.CloudInit, v1alpha1.CloudInit{}).Inline == config.CloudInitV1
-	}
-	c, namespace, err := f.Installation.Kube(ctx)
-	if err != nil {
-		return true
-	}
-
-	var pool v1alpha1.ProxyPool
-	if err := c.Get(ctx, kube.ObjectKey{Namespace: namespace, Name: name}, &pool); !apierrors.IsNotFound(err) {
-		return err != nil || hasV1(pool)
-	}
-
-	// The output names no namespace, so it may be applied in another one. A user who cannot list
-	// them all is taken to mean their own.
-	var pools v1alpha1.ProxyPoolList
-	if err := c.List(ctx, &pools, kube.MatchingFields{"metadata.name": name}); err != nil {
-		return !apierrors.IsForbidden(err)
-	}
-	return slices.ContainsFunc(pools.Items, hasV1)
 }
 
 // cloudInitTemplate returns the template that a value of --cloud-init stands for, which is nil for none.

@@ -166,7 +166,6 @@ func (d *doctor) providerOptions(ctx context.Context) (o cloudcheck.Options, err
 	spec := v1alpha1.ProxyTemplateSpec{
 		Provider:  p.name,
 		Placement: objects.UnlessZero(p.placement),
-		TLS:       &v1alpha1.ProxyTLS{},
 	}
 	if placed || p.create {
 		if err := objects.CompleteVM(ctx, d.Factory,

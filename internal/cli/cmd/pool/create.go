@@ -4,11 +4,9 @@ package pool
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -83,7 +81,8 @@ Secrets that exist.`,
 	flags.BoolVar(&o.noAuth, "no-auth", false,
 		"give the proxies no credentials; the provider must restrict their clients")
 	flags.BoolVar(&o.tls, "tls", false,
-		"encrypt the connections to the proxies, with a certificate that is generated into the Secret NAME-tls")
+		"encrypt the connections to the proxies, with a certificate that is generated into the Secret NAME-tls "+
+			"(default: on for VMs whose cloud-init template can use it; a dry run adds no certificate unasked)")
 	flags.Int32Var(&o.maxLeases, "max-concurrent-leases", 0,
 		"maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
 	o.prices.Register(flags)
@@ -113,19 +112,8 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 		return err
 	}
 
-	certificate, err := o.encryption(pool)
-	if err != nil {
-		return err
-	}
-
-	secrets := slices.DeleteFunc([]*corev1.Secret{o.credentials(pool), certificate}, func(s *corev1.Secret) bool {
-		return s == nil
-	})
 	if o.dryRun && o.provider != "" {
-		if err := o.completeTemplate(ctx, &pool.Spec.Template.Spec); err != nil {
-			return err
-		}
-		return o.printObjects(ctx, pool, secrets)
+		return o.printObjects(ctx, pool)
 	}
 
 	c, namespace, err := o.Installation.Kube(ctx)
@@ -135,11 +123,13 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 	if pool.Spec.Template.Spec.Provider, err = objects.ChooseProvider(ctx, c, o.provider); err != nil {
 		return err
 	}
-	if err := o.completeTemplate(ctx, &pool.Spec.Template.Spec); err != nil {
-		return err
-	}
 	if o.dryRun {
-		return o.printObjects(ctx, pool, secrets)
+		return o.printObjects(ctx, pool)
+	}
+
+	secrets, err := o.completeTemplate(ctx, pool)
+	if err != nil {
+		return err
 	}
 
 	pool.Namespace = namespace
@@ -167,7 +157,12 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 
 // printObjects leaves out the Secrets that exist, because new values would replace the instances
 // that use them.
-func (o *CreateOptions) printObjects(ctx context.Context, pool *v1alpha1.ProxyPool, secrets []*corev1.Secret) error {
+func (o *CreateOptions) printObjects(ctx context.Context, pool *v1alpha1.ProxyPool) error {
+	secrets, err := o.completeTemplate(ctx, pool)
+	if err != nil {
+		return err
+	}
+
 	var items []any
 	for _, secret := range secrets {
 		c, namespace, err := o.Installation.Kube(ctx)

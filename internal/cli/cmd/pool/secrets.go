@@ -11,10 +11,6 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // credentials makes pool refer to its Secret, and returns that Secret if it has to be generated.
@@ -57,42 +53,4 @@ func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) err
 
 	return fmt.Errorf("the Secret %s already exists; pass --auth-secret %[1]s to use it, or choose another name for the pool",
 		secret.Name)
-}
-
-// encryption makes pool refer to a new certificate if --tls is set, and returns its Secret or nil.
-func (o *CreateOptions) encryption(pool *v1alpha1.ProxyPool) (*corev1.Secret, error) {
-	if !o.tls {
-		return nil, nil
-	}
-
-	secret, err := proxytls.NewSecret(pool.Name + "-tls")
-	if err != nil {
-		return nil, err
-	}
-
-	secret.Labels[v1alpha1.LabelPool] = pool.Name
-	pool.Spec.Template.Spec.TLS = &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: secret.Name}}
-	return secret, nil
-}
-
-// checkEncryption rejects --tls where the certificate cannot reach the proxies, and warns of cloud
-// VMs without it.
-func (o *CreateOptions) checkEncryption(ctx context.Context, spec *v1alpha1.ProxyTemplateSpec) error {
-	providerType := catalog.Lookup(objects.ProviderType(ctx, o.Installation, spec.Provider))
-	switch {
-	case spec.TLS == nil:
-		if providerType.Cloud != nil {
-			fmt.Fprintln(o.Notes,
-				"Warning: without --tls, the proxies' password and the names of the sites cross the network unencrypted.")
-		}
-	case providerType.Instance == catalog.Pod:
-		return exit.Usagef("--tls is not supported for Pods")
-	case spec.CloudInit != nil:
-		if !proxytls.Delivers(spec.CloudInit.Inline) {
-			return exit.Usagef("--tls needs a --cloud-init file that uses ${PROXY_TLS_CERT} and ${PROXY_TLS_KEY}")
-		}
-	case providerType.Instance == catalog.VM && providerType.Name != "":
-		return exit.Usagef("--tls cannot be combined with --cloud-init none, because cloud-init gives the VMs their certificate")
-	}
-	return nil
 }

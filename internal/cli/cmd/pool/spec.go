@@ -3,7 +3,9 @@ package pool
 import (
 	"cmp"
 	"context"
+	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -53,18 +55,26 @@ func (o *CreateOptions) pool() (*v1alpha1.ProxyPool, error) {
 	return pool, o.size.apply(o.given, &pool.Spec)
 }
 
-// completeTemplate adds and checks what depends on the type of the provider.
-func (o *CreateOptions) completeTemplate(ctx context.Context, spec *v1alpha1.ProxyTemplateSpec) error {
+// completeTemplate adds and checks what depends on the type of the provider, and returns the
+// Secrets that it has generated for the pool.
+func (o *CreateOptions) completeTemplate(ctx context.Context, pool *v1alpha1.ProxyPool) ([]*corev1.Secret, error) {
+	spec := &pool.Spec.Template.Spec
 	if o.runsOnThisHost(ctx, spec.Provider) {
 		o.applyDemoDefaults(spec)
 		o.avoidTakenPort(ctx, spec)
 	}
 
-	vm := objects.VMOptions{CloudInit: o.cloudInit, NoAuth: o.noAuth, DryRun: o.dryRun, Pool: o.name}
+	vm := objects.VMOptions{CloudInit: o.cloudInit, NoAuth: o.noAuth, DryRun: o.dryRun}
 	if err := objects.CompleteVM(ctx, o.Factory, vm, spec); err != nil {
-		return err
+		return nil, err
 	}
-	return o.checkEncryption(ctx, spec)
+	if o.dryRun && !o.tls && cmp.Or(o.cloudInit, objects.CloudInitDefault) == objects.CloudInitDefault {
+		o.keepStoredCloudInit(ctx, spec)
+	}
+
+	certificate, err := o.encrypt(ctx, spec)
+	secrets := []*corev1.Secret{o.credentials(pool), certificate}
+	return slices.DeleteFunc(secrets, func(s *corev1.Secret) bool { return s == nil }), err
 }
 
 // runsOnThisHost reports whether a provider of epx up is of the type local. The instances of other

@@ -50,7 +50,7 @@ func (r *creation) report(c change, changed bool, check *metav1.Condition) error
 
 		fmt.Fprintf(r.Out, "\nNext, run:\n%s  %s doctor --provider %s\n", start, self, r.name)
 		if c.old == nil {
-			fmt.Fprintf(r.Out, "  %s create pool %s --provider %[2]s %s --tls\n",
+			fmt.Fprintf(r.Out, "  %s create pool %s --provider %[2]s %s\n",
 				self, r.name, output.Printable(c.placement(), ""))
 		}
 	})
