@@ -24,7 +24,7 @@ providers:
 #     # namespace: egress-proxies-pods
 #     image: ubuntu/squid:6.6-24.04_beta
 #     machineTypes:
-#       small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 128Mi}}
+#       small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 1Gi}}
 #     # Without this, every Proxy needs spec.auth. Include the operator's Pod, which sends the probes.
 #     # allowClients: [10.0.0.0/8]
 #     # Public networks inside the cluster, which proxies must not connect to.

@@ -6,7 +6,7 @@
 #     kubernetes:
 #       image: ubuntu/squid:6.6-24.04_beta
 #       machineTypes:
-#         small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 128Mi}}
+#         small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 1Gi}}
 #       # Required for Proxies without spec.auth. Include the Pods of the operator and the gateway.
 #       # allowClients: [10.0.0.0/8]
 #       # Public Pod, Service and node networks, which proxies must not connect to.

@@ -6,4 +6,4 @@ providers:
     namespace: egress-proxies-pods
     image: ubuntu/squid:6.6-24.04_beta
     machineTypes:
-      small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 128Mi}}
+      small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 1Gi}}
