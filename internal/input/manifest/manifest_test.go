@@ -138,7 +138,7 @@ func TestParse_TakesValuesAsFlagsDo(t *testing.T) {
 		{"Site", "{rateLimit: {total: 9 / s, perExit: 7/2 Minutes}}", "{rateLimit: {total: 9/s, perExit: 7/2m}}"},
 		{"Site", "{rateLimit: {total: 1.4/s, perExit: 0.0/s}}", "{rateLimit: {total: 84/m, perExit: 0.0/s}}"},
 		{"Site", "{rateLimit: {total: 9/M, perExit: 30 / m}}", "{rateLimit: {total: 9/M, perExit: 30/m}}"},
-		{"Proxy", "{price: {perGB: 4, perHour: 0.000000006}}", "{price: {perGB: '4', perHour: '0.000000006'}}"},
+		{"Proxy", "{price: {perGB: 4, perHour: 0.000000006}}", "{price: {perGB: '4', perHour: '0.000000006'}, tier: 1}"},
 		{
 			"ProxyPool", "{template: {spec: {price: {perHour: 0.006}}}}",
 			"{template: {spec: {price: {perHour: '0.006'}}}}",
