@@ -68,6 +68,9 @@ type Engine struct {
 	Budgets budget.Book
 	// Keeper saves the spending of the Budgets and the usage.
 	Keeper *keeper.Keeper
+	// SpendingState says whether the spending of the Budgets is being saved. It is Keeper.State, unless
+	// an owner that saves the spending itself replaces it before it calls API.
+	SpendingState func() keeper.State
 
 	clock       clock.WithTicker
 	leading     func() bool
@@ -89,10 +92,12 @@ func New(o Options) (e *Engine, err error) {
 	e.Keeper = keeper.New(keeper.Options{
 		Store: o.UsageStore, Leading: o.Leading, InTerm: o.InTerm, Clock: o.Clock, Log: o.Log.WithName("usage"),
 		Parts: []keeper.Part{
-			{Content: &e.Budgets, Every: 2 * time.Second},
+			// With a gateway's report twice a second, a crash forgets less than two seconds of spending.
+			{Content: &e.Budgets, Every: time.Second},
 			{Content: e.Archive, Every: 10 * time.Second},
 		},
 	})
+	e.SpendingState = e.Keeper.State
 
 	o.Health.Store = o.Fleet
 	o.Health.Clock = o.Clock
@@ -175,5 +180,5 @@ func (e *Engine) DescribeSites(specs []*site.Spec) []v1alpha1.Site {
 
 // DescribeBudget implements server.Objects.
 func (e *Engine) DescribeBudget(spec *budget.Spec) v1alpha1.Budget {
-	return budgetstatus.Describe(spec, &e.Budgets, e.Fleet, e.Keeper.State(), e.clock.Now())
+	return budgetstatus.Describe(spec, &e.Budgets, e.Fleet, e.SpendingState(), e.clock.Now())
 }
