@@ -123,7 +123,7 @@ func (s *Store) ReadStatus(ctx context.Context, object kube.Object) error {
 }
 
 // List implements change.Lister with the objects in use, including those of files. Its only option
-// is the namespace. A Proxy has only what decides whether a Budget counts its traffic.
+// is the namespace. A Proxy has only its attributes and prices.
 func (s *Store) List(ctx context.Context, into kube.ObjectList, options ...kube.ListOption) error {
 	api, err := s.own.API(ctx)
 	if err != nil {
@@ -137,7 +137,7 @@ func (s *Store) List(ctx context.Context, into kube.ObjectList, options ...kube.
 	case *v1alpha1.BudgetList:
 		list.Items, err = apiobjects.Budgets(ctx, api.Client, namespace)
 	case *v1alpha1.ProxyList:
-		list.Items, err = listProxies(ctx, api.Client, namespace)
+		list.Items, err = ListProxies(ctx, api.Client, namespace)
 	case *v1alpha1.ProxyPoolList: // There are none.
 	default:
 		err = fmt.Errorf("epx serve has no %T", into)
@@ -145,7 +145,8 @@ func (s *Store) List(ctx context.Context, into kube.ObjectList, options ...kube.
 	return err
 }
 
-func listProxies(ctx context.Context, c *client.Client, namespace string) (all []v1alpha1.Proxy, _ error) {
+// ListProxies returns the proxies of the HTTP API with only their attributes and prices.
+func ListProxies(ctx context.Context, c *client.Client, namespace string) (all []v1alpha1.Proxy, _ error) {
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: namespace, PageSize: 1000}) {
 		if err != nil {
 			return nil, err
@@ -155,6 +156,7 @@ func listProxies(ctx context.Context, c *client.Client, namespace string) (all [
 			Attributes: map[string]v1alpha1.AttributeValue{},
 			Price: &v1alpha1.Price{
 				PerGB:      v1alpha1.Amount(p.Price.PerGB),
+				PerHour:    v1alpha1.Amount(p.Price.PerHour),
 				PerRequest: v1alpha1.Amount(p.Price.PerRequest),
 			},
 		}

@@ -159,7 +159,7 @@ func (s state) coveredBy(b *v1alpha1.Budget) map[string]coverage {
 		var price *v1alpha1.Price
 		switch o := o.(type) {
 		case *v1alpha1.ProxyPool:
-			c.share = selectedShare(b, o)
+			c.share = SelectedShare(b, o)
 			price = o.Spec.Template.Spec.Price
 		case *v1alpha1.Proxy:
 			if o.PoolRef() == nil && Selects(b, o.Spec.Attributes) {
@@ -176,7 +176,8 @@ func (s state) coveredBy(b *v1alpha1.Budget) map[string]coverage {
 	return covered
 }
 
-func selectedShare(b *v1alpha1.Budget, pool *v1alpha1.ProxyPool) float64 {
+// SelectedShare returns the part of the placements of a pool in its namespace that b covers.
+func SelectedShare(b *v1alpha1.Budget, pool *v1alpha1.ProxyPool) float64 {
 	placements := pool.Spec.Placements
 	if len(placements) == 0 {
 		placements = []v1alpha1.PoolPlacement{{}}

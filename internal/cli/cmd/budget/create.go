@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/validation"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -48,6 +50,9 @@ without --attr and --pool. A plain number is a cost, counted by each proxy's
 prices per GB and per request, and a number with a suffix such as G is a volume.
 Days and months begin at midnight UTC. Once the Budget is spent, gateways stop
 the traffic that it covers. Direct leases never get a proxy that it covers.
+
+A cost is refused if none of the proxies has a price for traffic, or if their
+hourly prices alone exceed it. Those go on when the traffic stops.
 
 Running the command again changes the limit and keeps what has been spent. The
 selector and the principals stay unless you give new ones.`,
@@ -134,6 +139,10 @@ func (o *CreateOptions) create(ctx context.Context, wanted *v1alpha1.Budget) err
 	}
 
 	kept := keepScope(before, wanted)
+	if err := checkCost(ctx, c, wanted); err != nil {
+		return err
+	}
+
 	b, err := objects.WriteBudget(ctx, c, before, wanted)
 	if err != nil {
 		return err
@@ -171,6 +180,9 @@ func (o *CreateOptions) createOnServe(ctx context.Context, store *served.Store, 
 		}
 
 		kept = keepScope(before, b)
+		if err := checkCost(ctx, store, b); err != nil {
+			return err
+		}
 		_, err = all.Put(ctx, b)
 		return err
 	})
@@ -186,6 +198,22 @@ func (o *CreateOptions) createOnServe(ctx context.Context, store *served.Store, 
 		output.Warn(o.Notes, report.BudgetWarnings(o.Installation, b)...)
 	}
 	return o.announce(before, b)
+}
+
+// checkCost compares a limit on the cost with the prices of the proxies. A user who may not list those
+// can still set a limit.
+func checkCost(ctx context.Context, c change.Lister, b *v1alpha1.Budget) error {
+	if b.Spec.MaxCost == "" {
+		return nil
+	}
+
+	all, err := listInventory(ctx, c, kube.InNamespace(b.Namespace))
+	if apierrors.IsForbidden(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return all.coveredBy(b).check(b, time.Now())
 }
 
 // reportChange says how b differs from before, which can be nil. kept is the result of keepScope.

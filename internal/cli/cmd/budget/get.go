@@ -2,6 +2,8 @@ package budget
 
 import (
 	"context"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/served"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 )
 
 // GetOptions are the inputs of epx get budgets.
@@ -25,7 +29,10 @@ func NewGet(f *factory.Factory) *cobra.Command {
 		Use: "budgets [NAME...]", Aliases: []string{"budget"}, Short: "List budgets with what they have spent",
 		Long: `List budgets with what they have spent and when they refill. The amounts can be
 a few seconds old. A warning follows for each budget that is nearly spent, misses
-traffic that it should count, or would be refilled by a restart of the operator.`,
+traffic that it should count, or would be refilled by a restart of the operator.
+
+A budget counts only traffic. If its proxies also have hourly prices,
+HOURLY-COST shows what those add up to in a whole day or month.`,
 		ValidArgsFunction: f.CompleteNames(&v1alpha1.BudgetList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.names = args
@@ -49,13 +56,42 @@ func runGet(ctx context.Context, o *GetOptions) error {
 	for i := range budgets {
 		objects.PrintableBudget(&budgets[i])
 	}
+
+	header, row := report.BudgetHeader, report.BudgetRow(o.Installation)
+	if o.Format == output.Text && len(budgets) > 0 {
+		header, row = output.WithColumns(budgets, header, row, "HOURLY-COST", o.visibleInventory(ctx).hourlyCells)
+	}
+
 	err = output.List(o.Streams, budgets,
-		"There are no budgets. "+o.Installation.Objects().HowToAdd(ctx, "budget"),
-		report.BudgetHeader, report.BudgetRow(o.Installation))
+		"There are no budgets. "+o.Installation.Objects().HowToAdd(ctx, "budget"), header, row)
 	if o.Format == output.Text {
 		for i := range budgets {
 			output.Warn(o.Notes, report.BudgetWarnings(o.Installation, &budgets[i])...)
 		}
 	}
 	return err
+}
+
+// visibleInventory asks the HTTP API if Kubernetes does not list the pools and Proxies. It is empty
+// if neither does.
+func (o *GetOptions) visibleInventory(ctx context.Context) inventory {
+	all, err := listInventory(ctx, o.Installation.Objects())
+	if err == nil {
+		return all
+	}
+
+	all = inventory{}
+	if api, err := o.Installation.API(ctx); err == nil {
+		all.proxies.Items, _ = served.ListProxies(ctx, api.Client, o.Installation.Namespace())
+	}
+	return all
+}
+
+// hourlyCells says what the proxies of b cost by the hour in one of its periods.
+func (all inventory) hourlyCells(b v1alpha1.Budget) (_ []any, set bool) {
+	cost := all.coveredBy(&b).hourlyCost(b.Spec.Period, time.Now())
+	if cost == 0 || budget.Period(b.Spec.Period) == budget.Run {
+		return []any{""}, false
+	}
+	return []any{cost.Brief() + "/" + strings.ToLower(string(b.Spec.Period))}, true
 }
