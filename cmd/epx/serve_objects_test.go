@@ -231,7 +231,7 @@ func TestServe_ADroppedBudgetReachesTheEventLogAndTheWebhook(t *testing.T) {
 	u.expect(0, byReload, "logs", "events")
 
 	u.epx("down")
-	u.serveDemo("--notify-url", server.URL)
+	u.serveDemo("--force", "--notify-url", server.URL)
 	byStart := "Warning: the budget default/second no longer limits anything. The last start had it from " + second
 	chat.await(t, greeting, byReload, byStart)
 	u.expect(0, byStart, "logs", "events")
@@ -308,7 +308,8 @@ func TestServe_AStartNamesWhatItDropsAndASecondOneWhatDiffers(t *testing.T) {
 	budget, site := u.write("budget.yaml", budgetOf("1G")), u.write("site.yaml", siteWithRule("418"))
 	u.serveDemo("-f", "budget.yaml", "--save")
 	u.epx("down")
-	u.serveDemo("-f", "site.yaml", "--tier=1").reads(t, 0,
+	u.expect(2, "add -f "+budget, "serve", "--detach", "-f", "site.yaml")
+	u.serveDemo("-f", "site.yaml", "--tier=1", "--force").reads(t, 0,
 		"Warning: -f replaces the saved files, so this start lacks "+budget,
 		"Warning: the budget default/traffic no longer limits anything. The last start had it from "+budget)
 

@@ -25,6 +25,8 @@ type Loaded struct {
 	Rejected string `json:"rejected,omitempty"`
 	// Objects are the Sites and Budgets in use. Their files have absolute paths.
 	Objects []embedded.Origin `json:"objects"`
+	// ListPrice is the price of each proxy of the list.
+	ListPrice v1alpha1.Price `json:"listPrice,omitzero"`
 }
 
 // FileOf returns the user's file that has an object, or "" if none has it.
@@ -70,17 +72,19 @@ type loadRecorder struct {
 	started bool
 }
 
-func newLoadRecorder(dir Dir, namespace string, notify, alert func(string)) *loadRecorder {
-	last, err := dir.Loaded()
-	if err != nil {
-		notify(fmt.Sprintf("Warning: cannot tell whether this start lacks a Budget of the last one: %v.", err))
-	}
-	last.Namespace = namespace
+// newLoadRecorder must be called before inputs are given to embedded.Start.
+func newLoadRecorder(dir Dir, inputs *embedded.Inputs, notify, alert func(string)) *loadRecorder {
+	last, _ := dir.Loaded() // Only a forced start gets here with a damaged record.
+	last.Namespace = inputs.Namespace
+	last.ListPrice = listPrice(inputs)
 	return &loadRecorder{dir: dir, notify: notify, alert: alert, last: last}
 }
 
 func (r *loadRecorder) record(load embedded.Load) {
-	next := Loaded{Namespace: r.last.Namespace, Stored: digest(load.Stored), Objects: slices.Clone(load.Origins)}
+	next := Loaded{
+		Namespace: r.last.Namespace, ListPrice: r.last.ListPrice,
+		Stored: digest(load.Stored), Objects: slices.Clone(load.Origins),
+	}
 	if load.Rejected != nil {
 		next.Rejected = load.Rejected.Error()
 	}
@@ -118,8 +122,8 @@ func (r *loadRecorder) warnOfDropped(budget embedded.Origin) {
 		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything, because it has gone from %s.",
 			name, budget.File))
 	default:
-		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything. The last start had it from %s. "+
-			"To restore it with what it has spent, start again with -f for that file too.", name, budget.File))
+		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything. The last start had it from %s.",
+			name, budget.File))
 	}
 }
 

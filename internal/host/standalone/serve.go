@@ -26,8 +26,8 @@ import (
 type ReadInputs func(demo *Running) (embedded.Inputs, error)
 
 // Serve runs the engine and the gateway in this process until ctx ends. It ignores the arguments
-// for programs in o. The caller must then exit. Errors: ErrRunning, those of read, and those of a
-// failed start.
+// for programs in o. The caller must then exit. Errors: ErrRunning, ErrDropsBudget, those of read,
+// and those of a failed start.
 func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 	s := &supervisor{Options: o, dir: dir, command: ServeCommand}
 	defer s.stop()
@@ -39,7 +39,13 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 		return errors.Join(dir.withOwnerAdvice(err), dir.CheckSpaceToServe())
 	}
 
-	instance, err := s.startEmbedded(ctx, read)
+	var recorder *loadRecorder
+	instance, err := s.startEmbedded(ctx, func(demo *Running) (inputs embedded.Inputs, err error) {
+		if inputs, err = s.readInputs(ctx, demo, read); err == nil {
+			recorder = newLoadRecorder(dir, &inputs, s.notify, s.Alert)
+		}
+		return inputs, err
+	})
 	if err != nil {
 		return err
 	}
@@ -47,9 +53,7 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 		return err
 	}
 
-	// This comes after the steps that can fail, because only the first start without a Budget warns
-	// of that.
-	recorder := newLoadRecorder(dir, instance.Namespace(), s.notify, s.Alert)
+	// This comes after the steps that can fail, because the next start compares itself with the record.
 	instance.Follow(ctx, embedded.Observer{Report: s.problems.report, Loaded: recorder.record})
 	if o.Detached {
 		s.awaitProxies(ctx, instance)
@@ -120,9 +124,6 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 	if o.Inputs, err = read(&s.running); err != nil {
 		return nil, err
 	}
-	if err := s.addStoredObjects(ctx, &o.Inputs); err != nil {
-		return nil, err
-	}
 
 	for _, source := range o.Sources {
 		s.running.Files = append(s.running.Files, absolute(source.Path))
@@ -145,6 +146,18 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 	s.running.API = instance.API
 	s.running.Gateway = instance.Gateway
 	return instance, nil
+}
+
+// readInputs returns all objects of this start, unless it would drop a Budget of the last one.
+func (s *supervisor) readInputs(ctx context.Context, demo *Running, read ReadInputs) (embedded.Inputs, error) {
+	inputs, err := read(demo)
+	if err != nil {
+		return inputs, err
+	}
+	if err := s.addStoredObjects(ctx, &inputs); err != nil || s.Force {
+		return inputs, err
+	}
+	return inputs, s.dir.checkRestart(&inputs)
 }
 
 // addStoredObjects adds the objects that commands have stored to those of the user's files. If they

@@ -36,6 +36,8 @@ type Options struct {
 	Public        PublicOptions
 	// OperatorArgs and GatewayArgs follow the supervisor's own arguments, and so override them.
 	OperatorArgs, GatewayArgs []string
+	// Force lets Serve drop a Budget of the last start, or the price that it counts by.
+	Force bool
 	// Flags is for Running.Flags.
 	Flags map[string]string
 	// Attention is as in console.Options.

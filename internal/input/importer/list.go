@@ -51,6 +51,17 @@ type List struct {
 	outage *outage
 }
 
+// Proxies returns those of a List from Flags.Open, in a new slice. It must be called before Deliver.
+// A nil List has none.
+func (l *List) Proxies() []*v1alpha1.Proxy {
+	if l != nil {
+		if m, ok := l.destination.(*memory); ok {
+			return sortedByName(m.proxies)
+		}
+	}
+	return nil
+}
+
 // Deliver passes the objects of a List from Flags.Open to set, now and after each change.
 func (l *List) Deliver(set func([]*v1alpha1.Proxy, []*corev1.Secret)) {
 	m, ok := l.destination.(*memory)

@@ -66,6 +66,8 @@ download, changes nothing, and epx status reports it.`,
 	flags := cmd.Flags()
 	flags.BoolVar(&o.settings.Demo, "demo", false,
 		"give a new data directory a site to crawl, mock vendors and a list of loopback proxies")
+	flags.BoolVar(&o.settings.Force, "force", false,
+		"start even without a Budget of the last start, or without the price that it counts by")
 	o.register(cmd)
 	return cmd
 }
@@ -110,12 +112,16 @@ func runServe(ctx context.Context, o *ServeOptions) error {
 
 func (o *ServeOptions) serve(ctx context.Context, dir standalone.Dir, settings standalone.Options) error {
 	o.inputs.List.KeepLastList(dir)
-	return standalone.Serve(ctx, dir, settings, func(running *standalone.Running) (embedded.Inputs, error) {
+	err := standalone.Serve(ctx, dir, settings, func(running *standalone.Running) (embedded.Inputs, error) {
 		if running.Site != "" {
 			return o.readDemoInputs(ctx, dir, running)
 		}
 		return o.inputs.Read(ctx, o.Streams, o.Namespace())
 	})
+	if errors.Is(err, standalone.ErrDropsBudget) {
+		return exit.Usagef("%w\nAdd --save to keep the flags for later starts. To lift the limit, add --force.", err)
+	}
+	return err
 }
 
 // readDemoInputs makes the demo's list the default, and lets clients reach its site.

@@ -38,7 +38,7 @@ func Of(cmd *cobra.Command) Set {
 func (s Set) canSave(name string) bool {
 	f := s.local.Lookup(name)
 	return name == "namespace" ||
-		f != nil && !f.Hidden && !slices.Contains([]string{"save", "detach", "demo", "help"}, name)
+		f != nil && !f.Hidden && !slices.Contains([]string{"save", "detach", "demo", "force", "help"}, name)
 }
 
 // Given returns the given flags that can be saved, with absolute paths. After Take, they include
