@@ -226,7 +226,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	}
 
 	for _, want := range []string{
-		"epx: 1 connection, 0 failed; ", " at a cost of 0.0000", "It covers only this run", "without --inspect",
+		"epx: 1 connection, 0 failed; ", " at a cost of 0.0000", "the budget traffic has spent", "without --inspect",
 	} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("the summary %q lacks %q", r.stderr, want)

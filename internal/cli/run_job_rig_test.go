@@ -74,6 +74,8 @@ const jobObjects = `
 // jobRig has HTTPS sites behind a proxy, and runs epx in processes of its own.
 type jobRig struct {
 	dir string
+	// proxyAddress is the host and port of the proxy.
+	proxyAddress string
 	// inputs are the flags that give a gateway the proxies.
 	inputs []string
 	// env has further variables for epx.
@@ -105,7 +107,7 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 			return nil, syscall.ECONNREFUSED
 		}})
 
-	r := &jobRig{dir: t.TempDir()}
+	r := &jobRig{dir: t.TempDir(), proxyAddress: proxy.Addr().String()}
 	self, err := os.Executable()
 	if err := errors.Join(err, os.Symlink(self, filepath.Join(r.dir, "epx"))); err != nil {
 		t.Fatal(err)
@@ -159,7 +161,7 @@ type job struct {
 
 func (j job) String() string { return fmt.Sprintf("%+v\n%s", j.Document, j.notes) }
 
-// run runs a script with inspection.
+// run runs a script with inspection. Its Budgets begin at zero, unless r.env names a state directory.
 func (r *jobRig) run(t *testing.T, script string, flags ...string) (j job) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -167,6 +169,7 @@ func (r *jobRig) run(t *testing.T, script string, flags ...string) (j job) {
 	file := filepath.Join(t.TempDir(), "summary.json")
 	cmd := r.epx(ctx, slices.Concat([]string{"run", "--inspect", "--summary-file", file},
 		flags, []string{"--", "sh", "-c", script})...)
+	cmd.Env = slices.Insert(cmd.Env, 0, "XDG_STATE_HOME="+t.TempDir())
 	var notes strings.Builder
 	cmd.Stderr = &notes
 	cmd.Run()

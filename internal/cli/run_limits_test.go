@@ -21,19 +21,25 @@ func TestRun_RejectsLimitsThatCannotWork(t *testing.T) {
 	list := "--proxies " + writeFile(t, dir, "list.txt", "127.0.0.1:1\n")
 	elsewhere := " -f " + writeFile(t, dir, "proxy.yaml", `{apiVersion: crawl.example.com/v1alpha1, kind: Proxy,
   metadata: {name: a, namespace: other}, spec: {mode: External, endpoint: {host: 127.0.0.1, port: 1}}}`)
+	cost := " -f " + writeFile(t, dir, "cost.yaml", fivePages)
 
 	for flags, want := range map[string]string{
-		"--rate 0.5/s":                          "epx create site HOST --rate 30/m",
-		"--rate-per-exit 1/s":                   "epx create site HOST --rate-per-exit 1/s",
-		"--budget 2gb":                          "epx create budget NAME --limit 2G/day",
-		list + " --rate 0/s":                    "above zero",
-		list + " --rate-per-exit -1/s":          "above zero",
-		list + " --budget 0":                    "above zero",
-		list + " --budget 5":                    "no proxy has a price",
-		list + " --budget 5 --price-per-gb 0":   "no proxy has a price",
-		list + " --budget 5 --price-per-hour 1": "no proxy has a price",
-		list + elsewhere + " --budget 1G":       "they are in default, other",
-		list + elsewhere + " --rate 1/s":        "they are in default, other",
+		"--rate 0.5/s":                             "epx create site HOST --rate 30/m",
+		"--rate-per-exit 1/s":                      "epx create site HOST --rate-per-exit 1/s",
+		"--budget 2gb":                             "epx create budget NAME --limit 2G/day",
+		list + " --rate 0/s":                       "above zero",
+		list + " --rate-per-exit -1/s":             "above zero",
+		list + " --budget 0":                       "above zero",
+		list + " --budget 5":                       "no proxy has a price",
+		list + " --budget 5 --price-per-gb 0":      "no proxy has a price",
+		list + " --budget 5 --price-per-hour 1":    "no proxy has a price",
+		list + elsewhere + " --budget 1G":          "they are in default, other",
+		list + elsewhere + " --inspect --rate 1/s": "they are in default, other",
+		list + " --rate 1/s":                       "--rate needs --inspect or --mirror",
+		list + " --rate-per-exit 1/s":              "--rate-per-exit needs --inspect or --mirror",
+		list + cost:                                "add --price-per-gb or --price-per-request",
+		list + cost + " --price-per-hour 1":        "add --price-per-gb or --price-per-request",
+		elsewhere + cost + " -n other":             "set spec.price.perGB",
 	} {
 		code, _, stderr := offline(t, "", strings.Fields("run "+flags+" -- true")...)
 		if code != exit.Invalid || !strings.Contains(stderr, want) {
@@ -84,8 +90,8 @@ func TestRun_EndsWhenItsBudgetIsSpent(t *testing.T) {
 		},
 		"a long tunnel is cut": {
 			"curl -sk -o /dev/null https://endless.test/; exec sleep 280",
-			"--attr plan=free --inspect=false --budget 2mb --rate 5/s", summary.BudgetSpent, exit.BudgetSpent,
-			`(?s)a rate limits new HTTPS connections.*stops at a volume of 2MB.*reached its --budget`,
+			"--attr plan=free --inspect=false --budget 2mb", summary.BudgetSpent, exit.BudgetSpent,
+			`(?s)stops at a volume of 2MB.*reached its --budget`,
 		},
 		"the API shows it without a refill or a complaint": {
 			"epx get budgets >&2", "--budget 1G", summary.Succeeded, 0, `--budget +\S+ +1G/run +0% +- +Available `,

@@ -16,7 +16,7 @@ const (
 	// second for --give-up-after.
 	TooManyLost = 5
 	GaveUp      = 6
-	// BudgetSpent is for the --budget of epx run.
+	// BudgetSpent is for the --budget of epx run, and for a Budget that keeps a run from starting.
 	BudgetSpent = 7
 	Interrupted = 130
 )

@@ -41,8 +41,8 @@ func (l *Limits) Register(f *pflag.FlagSet) {
 		l.Budget.SetForRun)
 }
 
-// HasRate reports whether --rate or --rate-per-exit was given.
-func (l *Limits) HasRate() bool { return l.Rates != v1alpha1.SiteRateLimit{} }
+// hasRate reports whether --rate or --rate-per-exit was given.
+func (l *Limits) hasRate() bool { return l.Rates != v1alpha1.SiteRateLimit{} }
 
 // HasBudget reports whether --budget was given.
 func (l *Limits) HasBudget() bool { return l.Budget != pricing.Limit{} }
@@ -73,7 +73,7 @@ func (l *Limits) addTo(read *embedded.Inputs, list *importer.Flags, notes io.Wri
 	}
 
 	for _, namespace := range namespaces {
-		if l.HasRate() {
+		if l.hasRate() {
 			l.addRates(read.Objects, namespace, notes)
 		}
 		if l.HasBudget() {

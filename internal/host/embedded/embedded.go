@@ -91,6 +91,9 @@ type Options struct {
 	// StoreSecret is as in lease.Options.
 	LeaseStore, UsageStore store.Store
 	StoreSecret            string
+	// SharesSpending keeps the spending of the files' Budgets in the user's state directory, together
+	// with that of other runs. It is for a single run, which has no stores.
+	SharesSpending bool
 	// NewStores says that the stores are rightly empty.
 	NewStores  bool
 	Log        logr.Logger
@@ -204,6 +207,12 @@ func (in *Instance) startEngine(ctx context.Context) (err error) {
 	} else {
 		in.loadInputs()
 	}
+	if o.SharesSpending {
+		if err := in.shareSpending(ctx); err != nil {
+			return err
+		}
+	}
+
 	e := in.engine
 	for _, part := range []func(context.Context) error{e.Keeper.Start, e.Ledger.Start, e.Meter.Start} {
 		in.run(ctx, part)

@@ -26,6 +26,11 @@ const (
 // ErrNoProxies says that there is no proxy to wait for.
 var ErrNoProxies = errors.New("no proxy matches")
 
+// SpentError says that no proxy is probed, and names the spent Budget that is the cause.
+type SpentError string
+
+func (e SpentError) Error() string { return string(e) }
+
 // NoneWorksError says that no proxy has passed a probe in time.
 type NoneWorksError struct {
 	Failures
@@ -42,8 +47,8 @@ func (e *NoneWorksError) Error() string {
 }
 
 // AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin.
-// Errors: ErrNoProxies, *NoCountryError, *NoneWorksError, *upstream.ViaError, that of ctx, and one
-// that names the spent Budget if no proxy is probed.
+// Errors: ErrNoProxies, *NoCountryError, *NoneWorksError, *upstream.ViaError, SpentError, and
+// that of ctx.
 func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string) error {
 	if !in.o.KeepFailures {
 		defer in.probes.stop()
@@ -59,7 +64,7 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 		case ready:
 			return nil
 		case !slices.ContainsFunc(proxies, isProbed):
-			return errors.New(proxies[0].Verdict.Message)
+			return SpentError(proxies[0].Verdict.Message)
 		case waited >= giveUpAfter:
 			return in.noneWorks(proxies)
 		case time.Since(probedAt) >= probeAgainAfter:

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/statedir"
 )
 
 const dirName = "epx-runs"
@@ -13,18 +15,9 @@ const dirName = "epx-runs"
 // Dir is the absolute path of the directory with a user's records.
 type Dir string
 
-// DefaultDir returns epx-runs below $XDG_STATE_HOME or ~/.local/state. Unlike $XDG_RUNTIME_DIR and
-// $TMPDIR, that is the same for a job of cron and for a terminal.
+// DefaultDir returns epx-runs in the user's state directory.
 func DefaultDir() (Dir, error) {
-	if base := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(base) {
-		return Dir(filepath.Join(base, dirName)), nil
-	}
-
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return "", err
-	}
-	path, err := filepath.Abs(filepath.Join(home, ".local", "state", dirName))
+	path, err := statedir.Path(dirName)
 	return Dir(path), err
 }
 

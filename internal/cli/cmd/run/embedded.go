@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -45,7 +46,7 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	if err := o.inputs.List.CheckProxyArgument(o.Notes); err != nil {
 		return err
 	}
-	if err := o.checkJobFlags(); err != nil {
+	if err := cmp.Or(o.checkJobFlags(), o.checkRateFlags()); err != nil {
 		return err
 	}
 
@@ -77,7 +78,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	stopVia := instance.ReportVia(ctx)
 	defer stopVia()
-	o.announceLimits()
+	o.announceBudget()
 	err = explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route)
 	if instance.HasSpentRunBudget() {
 		return o.spentByProbes()
@@ -126,13 +127,16 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	return nil
 }
 
-// startEmbedded starts a gateway that keeps nothing, and directs the command's variables to it.
-// token opens its API.
+// startEmbedded starts a gateway that keeps only what the Budgets of files spend, and directs the
+// command's variables to it. token opens its API.
 func (o *Options) startEmbedded(
 	ctx context.Context, token string, hooks egressgateway.Hooks,
 ) (*embedded.Instance, *factory.Installation, error) {
 	read, err := o.inputs.Read(ctx, o.Streams, o.Namespace())
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := checkPrices(&read); err != nil {
 		return nil, nil, err
 	}
 
@@ -154,13 +158,16 @@ func (o *Options) startEmbedded(
 	anyPort := netip.MustParseAddrPort("127.0.0.1:0")
 	instance, err := embedded.Start(ctx, embedded.Options{
 		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
+		SharesSpending: true,
 		GatewayLog:     gatewayLog,
 		GatewayMetrics: o.metricsListen.String(),
 		Hooks:          hooks,
 		Authority:      func() *authority.Authority { return ca },
 		Notify:         o.notify,
 	})
-	if err != nil {
+	if errors.Is(err, embedded.ErrSpendingNotKept) {
+		return nil, nil, exit.Usagef("%w\nTo limit only this run, replace that Budget with --budget.", err)
+	} else if err != nil {
 		return nil, nil, err
 	}
 
@@ -185,6 +192,8 @@ func explainWait(err error, r *route.Flags) error {
 	failures, noneWorks := errors.AsType[*embedded.NoneWorksError](err)
 	noCountry, lacksCountry := errors.AsType[*embedded.NoCountryError](err)
 	switch {
+	case errors.As(err, new(embedded.SpentError)):
+		return exit.WithCode(exit.BudgetSpent, fmt.Errorf("the command was not started: %w", err))
 	case lacksCountry:
 		return exit.Usagef("no proxy has the country of --attr: %s", noCountry.Hint)
 	case noneWorks && !failures.MayBeProbeURL, errors.As(err, new(*upstream.ViaError)):

@@ -65,9 +65,9 @@ func New(f *factory.Factory) *cobra.Command {
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with the proxy variables set",
 		Long: `Run a command with the proxy variables set, so that its requests go through the
-gateway. Add --inspect to have blocked requests retried, and to use --max-lost,
---min-pages or --give-up-after. epx then makes common clients trust the gateway.
-Give them a timeout of 180 seconds, because requests can be queued.
+gateway. Add --inspect to have blocked requests retried, and to use --rate,
+--max-lost, --min-pages or --give-up-after. epx then makes common clients trust
+the gateway. Give them a timeout of 180 seconds, because requests can be queued.
 
 With --proxies, --proxy or -f, epx runs its own gateway until the command ends,
 and then prints a summary, as JSON with -o json. Otherwise it uses the gateway

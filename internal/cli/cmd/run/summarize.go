@@ -202,8 +202,7 @@ func summarizeBudgets(ctx context.Context, in *factory.Installation, c *client.C
 		if b.Name == budget.RunName {
 			fmt.Fprintf(w, "epx: the run has spent %s of its --budget\n", share)
 		} else {
-			fmt.Fprintf(w,
-				"epx: the budget %s has spent %s of %s (%s). It covers only this run; epx serve keeps the spending.\n",
+			fmt.Fprintf(w, "epx: the budget %s has spent %s of %s (%s)\n",
 				in.DisplayName(b.Namespace, b.Name), spent, &limit, share)
 		}
 		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionEffective); c != nil &&
