@@ -32,6 +32,7 @@ func TestTokens_BadInputChangesNothing(t *testing.T) {
 	runSteps(t, nil, []step{
 		{"create token a --allow-host=", exit.Invalid, `--allow-host must be one host`},
 		{"create token a --deny-host *.example", exit.Invalid, `covers its subdomains`},
+		{"create token a --leases --deny-host a.example", exit.Invalid, `--leases cannot be combined`},
 		{"create token default", exit.Invalid, `must not be default`},
 		{"create token no --deny-host a.example", exit.Invalid, `would remove; pass --allow-host`},
 		{"create token a --context cluster", exit.Invalid, `--dry-run`},
@@ -42,7 +43,12 @@ func TestTokens_BadInputChangesNothing(t *testing.T) {
 			"--allow-host Bücher.example --allow-host [2001:DB8::1] --deny-host ads.bücher.example", 0,
 			"^" + regexp.QuoteMeta(entry)},
 		{"create token brief", 0, `Created the token brief`},
-		{"get tokens", 0, `\nno .* country=no +crawl +true\n`},
+		{"get tokens", 0, `\nno .* country=no +crawl +true +false\n`},
+		{"create token brief --observer", 0, `\nbrief .* true +false\n`},
+		{"create token brief --leases", 0, `\nbrief .* false +true\n`},
+		{"create token brief --observer", 0, `\nbrief .* true +true\n`},
+		{"create token a --dry-run", 0, `\n    gatewayOnly: true\n`},
+		{"create token a --dry-run --leases", 0, `name: a\n    token: `},
 		{"delete token brief", 0, `Deleted the token brief`},
 	})
 

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"crypto/sha256"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -122,7 +123,8 @@ func TestTokenFileOfEpx_GrantsWhatItGranted(t *testing.T) {
 			Name: "agent", Selector: map[string]string{"name": "pooled"}, Observer: true,
 			Hosts: &hostlist.List{Allow: []string{"shop.example"}, Deny: []string{"ads.shop.example"}},
 		},
-		"team": {Name: "team", Namespaces: []string{"default"}},
+		"team":  {Name: "team", Namespaces: []string{"default"}},
+		"alice": {Name: "alice", GatewayOnly: true},
 	}
 	eachRelease(t, "epx-tokens.yaml", func(t *testing.T, r release) {
 		tokens, err := tokenfile.Load(r.file("epx-tokens.yaml"), "", clock.RealClock{}, logr.Discard())
@@ -133,6 +135,10 @@ func TestTokenFileOfEpx_GrantsWhatItGranted(t *testing.T) {
 			got[at[string](entry, "name")], _ = tokens.Principal(sha256.Sum256([]byte(at[string](entry, "token"))))
 		}
 
+		want := maps.Clone(want)
+		if _, has := got["alice"]; !has { // Older releases have no gatewayOnly.
+			delete(want, "alice")
+		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the principals of the tokens (-want +got):\n%s", diff)
 		}

@@ -19,7 +19,7 @@ func startServe(sh admin.Shell, flags ...string) string {
 	sh.Run(`epx create site shop.example --banned-text captcha --rate 20/s --dry-run >site.yaml
 		epx create budget team --principal default --limit 50G/month --dry-run >budget.yaml`)
 	started := sh.Run(`epx serve --demo --detach --save -f site.yaml -f budget.yaml --max-concurrent-leases 50 --refresh 1h --public-host localhost -o json "$@"`, flags...)
-	sh.Run("epx create token agent --allow-host shop.example --observer; epx create token unmetered")
+	sh.Run("epx create token agent --allow-host shop.example --observer; epx create token unmetered --leases")
 	eventually.Within(2*time.Minute).True(sh.T, "an event about the site", func() bool {
 		sh.Run(`eval "$(epx env)"; epx run --inspect -- curl -fsS --noproxy '' "$HTTPS_ORIGIN/search/[1-40]"`)
 		return strings.Contains(sh.Run("epx logs events"), "429")

@@ -144,7 +144,8 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 			--account-limited 429 --site-limited 503 --free-errors --response-timeout 3m
 		kubectl annotate proxy unblocker crawl.example.com/tolerate-outage=true
 		epx create token agent --allow-host shop.example --deny-host ads.shop.example --attr name=pooled --observer
-		epx create token team --namespace default
+		epx create token team --namespace default --leases
+		epx create token alice
 		epx create budget team --principal default --pool secure --limit 50G/month
 		epx create site shop.example --banned-text captcha --banned-header X-Block:yes --rate-limited-status 503 --forbidden-path /account/ \
 			--control-path / --cooldown 30m --max-tier 1 --max-tries 3 --rate 20/s --rate-per-exit 30/m

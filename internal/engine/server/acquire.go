@@ -38,8 +38,8 @@ type acquireBody struct {
 
 func (s *leaseRoutes) acquireLease(x *exchange, r *http.Request) {
 	req, failure := s.parseAcquire(r)
-	if x.principal.Hosts != nil {
-		failure = gatewayOnly()
+	if !x.principal.mayLease() {
+		failure = gatewayOnly(&x.principal)
 	}
 
 	if failure != nil {
@@ -94,7 +94,7 @@ func (s *leaseRoutes) acquireWaiting(x *exchange, r *http.Request, req lease.Req
 	lost := now.Name != x.principal.Name || isNew && !now.sees(granted.Proxy)
 	// covered is true if a Budget that was created during the wait covers the leased proxy.
 	covered := err == nil && granted.Proxy.Clears(req.Bars) && s.metered(granted)
-	if isNew && (lost || covered || now.Hosts != nil) {
+	if isNew && (lost || covered || !now.mayLease()) {
 		// The error can be ignored. If the release fails, the ledger has stopped granting leases,
 		// and its leases are effectively gone.
 		_ = s.o.Ledger.Release(granted.ID, req.Principal)
@@ -103,9 +103,9 @@ func (s *leaseRoutes) acquireWaiting(x *exchange, r *http.Request, req lease.Req
 	case !ok:
 		countLeaseRequest(s.o, x, OutcomeInvalid)
 		x.unauthorized(presented)
-	case now.Hosts != nil:
+	case !now.mayLease():
 		countLeaseRequest(s.o, x, OutcomeInvalid)
-		x.fail(gatewayOnly())
+		x.fail(gatewayOnly(&now))
 	case lost:
 		s.noneMatches(x, &lease.NoMatchError{})
 	case covered:

@@ -30,6 +30,8 @@ type Principal struct {
 	// Hosts limits the hosts that the principal may reach, unless it is nil. Only a gateway can
 	// enforce that limit, so such a principal gets no direct lease.
 	Hosts *hostlist.List
+	// GatewayOnly says that the principal gets no direct lease, and thus no proxy's credentials.
+	GatewayOnly bool
 }
 
 // DefaultPrincipal is the principal of Options.Token, and of every client while the API requires no
@@ -41,6 +43,8 @@ const DefaultPrincipal = tokenlist.DefaultPrincipal
 func (pr *Principal) sees(p *fleet.Proxy) bool {
 	return p.Passes(policy.Filter{Namespaces: pr.Namespaces, Selector: pr.Selector, StatedOnly: true})
 }
+
+func (pr *Principal) mayLease() bool { return tokenlist.Principal(*pr).MayLease() }
 
 // observed returns the name of the principal whose usage and leases pr may list. It returns "",
 // meaning all principals, if pr is an observer.

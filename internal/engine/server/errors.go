@@ -66,11 +66,13 @@ func proxyGone() *apiError {
 	}
 }
 
-func gatewayOnly() *apiError {
-	return &apiError{
-		http.StatusForbidden, "forbidden",
-		"this token is limited to certain hosts, so it gets no direct lease; use the gateway",
+func gatewayOnly(p *Principal) *apiError {
+	message := "this token may use only the gateway; for leases, its administrator runs " +
+		"epx create token NAME --leases, or removes gatewayOnly from the token file"
+	if p.Hosts != nil {
+		message = "this token is limited to certain hosts, so it gets no direct lease; use the gateway"
 	}
+	return &apiError{http.StatusForbidden, "forbidden", message}
 }
 
 // coveredByBudget returns the error for a lease on a proxy that a Budget covers. It uses the code

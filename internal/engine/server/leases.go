@@ -64,9 +64,9 @@ func (s *leaseRoutes) answerLease(x *exchange, l lease.Lease) {
 	}
 
 	v := s.viewLease(l)
-	// Omit the proxy's credentials if they would let the principal bypass the gateway that limits
-	// its hosts or meters its traffic.
-	if x.principal.Hosts != nil || !l.Direct && s.metered(l) {
+	// Omit the proxy's credentials if they would let the principal bypass a gateway that it must
+	// use, or that meters its traffic. The gateway's sessions are leases too.
+	if !x.principal.mayLease() || !l.Direct && s.metered(l) {
 		v.Proxy.Auth = nil
 	}
 	x.json(http.StatusOK, v)
@@ -97,8 +97,8 @@ type renewBody struct {
 }
 
 func (s *leaseRoutes) renewLease(x *exchange, r *http.Request) {
-	if x.principal.Hosts != nil {
-		x.fail(gatewayOnly())
+	if !x.principal.mayLease() {
+		x.fail(gatewayOnly(&x.principal))
 		return
 	}
 

@@ -30,12 +30,13 @@ const (
 
 // entry is one token and its principal, as they are written in the token file.
 type entry struct {
-	Name       string                         `json:"name"`
-	Token      string                         `json:"token"`
-	Namespaces restriction[[]string]          `json:"namespaces"`
-	Selector   restriction[map[string]string] `json:"selector"`
-	Observer   bool                           `json:"observer"`
-	Hosts      restriction[hosts]             `json:"hosts"`
+	Name        string                         `json:"name"`
+	Token       string                         `json:"token"`
+	Namespaces  restriction[[]string]          `json:"namespaces"`
+	Selector    restriction[map[string]string] `json:"selector"`
+	Observer    bool                           `json:"observer"`
+	Hosts       restriction[hosts]             `json:"hosts"`
+	GatewayOnly bool                           `json:"gatewayOnly"`
 }
 
 type hosts struct {
@@ -107,6 +108,8 @@ func Parse(data []byte, defaultToken [sha256.Size]byte) ([]Entry, error) {
 		switch {
 		case err == nil && taken && e.Observer != namesake.Observer:
 			err = fmt.Errorf("observer: it must be the same in every entry named %q", e.Name)
+		case err == nil && taken && e.GatewayOnly != namesake.GatewayOnly:
+			err = fmt.Errorf("gatewayOnly: it must be the same in every entry named %q", e.Name)
 		case err == nil && taken && !reflect.DeepEqual(namesake, p):
 			// Entries may share a name only if they describe the same principal. A principal needs
 			// two tokens so that a token can be rotated without a gap.
@@ -136,7 +139,7 @@ func redactedPath(p jsontext.Pointer) string {
 	var b strings.Builder
 	for token := range p.Tokens() {
 		known := slices.Contains([]string{
-			"tokens", "name", "token", "namespaces", "selector", "observer", "hosts", "allow", "deny",
+			"tokens", "name", "token", "namespaces", "selector", "observer", "hosts", "allow", "deny", "gatewayOnly",
 		}, token)
 		if _, err := strconv.ParseUint(token, 10, 16); err != nil && !known {
 			b.WriteString("/?")
@@ -148,7 +151,10 @@ func redactedPath(p jsontext.Pointer) string {
 }
 
 func (e *entry) principal() (Principal, error) {
-	p := Principal{Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value, Observer: e.Observer}
+	p := Principal{
+		Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value,
+		Observer: e.Observer, GatewayOnly: e.GatewayOnly,
+	}
 	if err := e.check(); err != nil || !e.Hosts.given {
 		return p, err
 	}

@@ -17,12 +17,16 @@ const DefaultPrincipal = "default"
 // Principal is the identity and the permissions of a token's holder. It has the same fields as
 // server.Principal.
 type Principal struct {
-	Name       string            `json:"name" yaml:"name"`
-	Namespaces []string          `json:"namespaces,omitempty" yaml:"namespaces,omitempty"`
-	Selector   map[string]string `json:"selector,omitempty" yaml:"selector,omitempty"`
-	Observer   bool              `json:"observer,omitempty" yaml:"observer,omitempty"`
-	Hosts      *hostlist.List    `json:"hosts,omitempty" yaml:"hosts,omitempty"`
+	Name        string            `json:"name" yaml:"name"`
+	Namespaces  []string          `json:"namespaces,omitempty" yaml:"namespaces,omitempty"`
+	Selector    map[string]string `json:"selector,omitempty" yaml:"selector,omitempty"`
+	Observer    bool              `json:"observer,omitempty" yaml:"observer,omitempty"`
+	Hosts       *hostlist.List    `json:"hosts,omitempty" yaml:"hosts,omitempty"`
+	GatewayOnly bool              `json:"gatewayOnly,omitempty" yaml:"gatewayOnly,omitempty"`
 }
+
+// MayLease reports whether the principal can take leases, which contain the proxies' credentials.
+func (p Principal) MayLease() bool { return !p.GatewayOnly && p.Hosts == nil }
 
 // Entry is one token and the principal that it authenticates.
 type Entry struct {

@@ -27,6 +27,9 @@ type CreateOptions struct {
 	allow, deny      []string
 	selector         cmdline.Attributes
 	observer, dryRun bool
+	leases           bool
+	// leasesGiven says that --leases also applies to a token that exists.
+	leasesGiven bool
 }
 
 // NewCreate returns the command epx create token.
@@ -39,14 +42,18 @@ func NewCreate(f *factory.Factory) *cobra.Command {
 and env need only --as NAME. Repeating the command
 replaces the limits within two seconds, and keeps the token.
 
-A principal with --allow-host or --deny-host can use only the gateway, and reaches
-an IP address only if --allow-host names it. --namespace limits it to the proxies
-of one namespace.`,
+A new token can use only the gateway, so it learns no proxy's password. One that
+exists keeps or lacks its leases until you pass --leases or --leases=false.
+
+A principal with --allow-host or --deny-host cannot have leases, and reaches an
+IP address only if --allow-host names it. --namespace limits it to the proxies of
+one namespace.`,
 		Example: `  epx create token agent --allow-host shop.example --deny-host ads.shop.example
   epx run --as agent -- python agent.py`,
 		Args: cmdline.OneName, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.name = args[0]
+			o.leasesGiven = cmd.Flags().Changed("leases")
 			return runCreate(cmd.Context(), o)
 		},
 	}
@@ -57,6 +64,7 @@ of one namespace.`,
 		"deny this `HOST` and its subdomains, even if they are allowed; can be repeated")
 	flags.Var(&o.selector, "attr", "allow only proxies with this attribute; can be repeated")
 	flags.BoolVar(&o.observer, "observer", false, "also show it the usage and the requests of other principals")
+	flags.BoolVar(&o.leases, "leases", false, "also let it lease proxies, which gives it their passwords")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "only print the entry for a cluster's token file")
 	return cmd
 }
@@ -88,7 +96,12 @@ func (o *CreateOptions) principal(name, namespace string) (p tokenlist.Principal
 		p.Namespaces = []string{namespace}
 	}
 	if len(o.allow)+len(o.deny) == 0 {
+		p.GatewayOnly = !o.leases
 		return p, nil
+	}
+	if o.leases {
+		return p, exit.Usagef("--leases cannot be combined with --allow-host or --deny-host, " +
+			"because only the gateway can enforce them")
 	}
 
 	allow, err := hostsOfFlag("--allow-host", o.allow)
@@ -134,11 +147,15 @@ func (o *CreateOptions) createToken(ctx context.Context, entry tokenlist.Entry) 
 
 	existed := false
 	err = stored.ChangeTokens(ctx, func(entries []tokenlist.Entry) ([]tokenlist.Entry, error) {
-		existed = slices.ContainsFunc(entries, principals.HasName(entry.Name))
-		if existed {
-			return entries, replaceLimits(entries, entry.Principal)
+		i := slices.IndexFunc(entries, principals.HasName(entry.Name))
+		if existed = i >= 0; !existed {
+			return append(entries, entry), nil
 		}
-		return append(entries, entry), nil
+
+		if !o.leasesGiven {
+			entry.GatewayOnly = entries[i].GatewayOnly
+		}
+		return entries, replaceLimits(entries, entry.Principal)
 	})
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ func runGet(_ context.Context, o *GetOptions) error {
 	return output.List(o.Streams, items, "There are no tokens. Add one with epx create token.", tokenColumns, tokenRow)
 }
 
-const tokenColumns = "NAME ALLOW DENY SELECTOR NAMESPACES OBSERVER"
+const tokenColumns = "NAME ALLOW DENY SELECTOR NAMESPACES OBSERVER LEASES"
 
 func tokenRow(p tokenlist.Principal) []any {
 	var allow, deny []string
@@ -57,6 +57,6 @@ func tokenRow(p tokenlist.Principal) []any {
 
 	return []any{
 		p.Name, strings.Join(allow, ","), strings.Join(deny, ","),
-		output.Pairs(p.Selector), strings.Join(p.Namespaces, ","), p.Observer,
+		output.Pairs(p.Selector), strings.Join(p.Namespaces, ","), p.Observer, p.MayLease(),
 	}
 }
