@@ -183,7 +183,7 @@ func forward(ctx context.Context, gateway *url.URL) (string, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", gateway.Host)
 	}
 	failed := func(err error) { harness.Note("the gateway is not reachable: %v", err) }
-	go func() { _ = through.Forward(ctx, l, dial, gateway.User, failed) }()
+	go func() { _ = through.Forward(ctx, l, dial, gateway.User, through.OwnUser, failed) }()
 	return l.Addr().String(), nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/localpeer"
 )
 
 const (
@@ -24,10 +26,22 @@ const (
 // DialFunc opens a connection to one fixed peer.
 type DialFunc func(context.Context) (net.Conn, error)
 
+// Audience says for whom a port adds credentials.
+type Audience int
+
+const (
+	// OwnUser is this process's user, root, and this process's descendants. Only Linux enforces it.
+	OwnUser Audience = iota
+	// AllUsers is everyone who can reach the port.
+	AllUsers
+)
+
 // Forward passes each connection of l on to dial, until ctx ends. With user, it adds those
-// credentials to the connection's HTTP proxy request. Without, it passes all bytes unchanged.
-// failed is told why a peer could not be reached.
-func Forward(ctx context.Context, l net.Listener, dial DialFunc, user *url.Userinfo, failed func(error)) error {
+// credentials to the HTTP proxy requests of audience, and rejects all others. Without, it passes all
+// bytes unchanged. failed is told why a peer could not be reached, or gets localpeer.ErrStranger.
+func Forward(
+	ctx context.Context, l net.Listener, dial DialFunc, user *url.Userinfo, audience Audience, failed func(error),
+) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	for {
 		conn, err := l.Accept()
@@ -40,14 +54,14 @@ func Forward(ctx context.Context, l net.Listener, dial DialFunc, user *url.Useri
 		go func() {
 			defer conn.Close() //nolint:errcheck // nothing is buffered
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			if err := forward(ctx, conn, dial, user); err != nil {
+			if err := forward(ctx, conn, dial, user, audience); err != nil {
 				failed(err)
 			}
 		}()
 	}
 }
 
-func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userinfo) error {
+func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userinfo, audience Audience) error {
 	unread := bufio.NewReader(conn)
 	from := io.Reader(unread)
 	if user != nil {
@@ -59,6 +73,9 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 			fmt.Fprint(conn,
 				"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nThis port takes HTTP proxy requests.\n")
 			return nil
+		}
+		if admitted, err := audience.admit(conn); !admitted {
+			return err
 		}
 
 		_ = conn.SetReadDeadline(time.Time{})
@@ -89,6 +106,21 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 	}()
 	_, _ = io.Copy(conn, peer)
 	return nil
+}
+
+// admit responds to a client that is not part of the audience. A client that has left is no error.
+func (a Audience) admit(conn net.Conn) (bool, error) {
+	if a == AllUsers {
+		return true, nil
+	}
+
+	err := localpeer.Check(conn)
+	if !errors.Is(err, localpeer.ErrStranger) {
+		return err == nil, nil
+	}
+	err = fmt.Errorf("%w; epx forward --listen opens a port to every user", err)
+	fmt.Fprintf(conn, "HTTP/1.1 403 other_user\r\nConnection: close\r\n\r\nepx: %v\n", err)
+	return false, err
 }
 
 // watchClient calls left if the client closes conn during a slow dial. Otherwise a connection that

@@ -16,7 +16,7 @@ type Port struct {
 	used atomic.Bool
 }
 
-// OpenPort runs Forward on a free port until ctx ends.
+// OpenPort runs Forward for OwnUser on a free port until ctx ends.
 func OpenPort(ctx context.Context, dial DialFunc, user *url.Userinfo, failed func(error)) (*Port, error) {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -26,7 +26,7 @@ func OpenPort(ctx context.Context, dial DialFunc, user *url.Userinfo, failed fun
 	p := &Port{Address: netip.MustParseAddrPort(l.Addr().String())}
 	go func() {
 		defer l.Close() //nolint:errcheck // otherwise connections would wait in its queue
-		if err := Forward(ctx, notingListener{l, &p.used}, dial, user, failed); err != nil {
+		if err := Forward(ctx, notingListener{l, &p.used}, dial, user, OwnUser, failed); err != nil {
 			failed(err)
 		}
 	}()

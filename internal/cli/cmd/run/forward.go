@@ -28,6 +28,7 @@ type ForwardOptions struct {
 	*factory.Factory
 	route     route.Flags
 	listen    cmdline.Address
+	audience  through.Audience
 	ephemeral bool
 }
 
@@ -40,20 +41,28 @@ func NewForward(f *factory.Factory) *cobra.Command {
 		Short: "Open a local proxy port that needs no password",
 		Long: `Open an HTTP proxy port on loopback that adds the gateway's credentials, for
 clients such as Selenium that cannot send them. It prints its URL and runs until
-you stop it. Every user of this host can use the port. While the gateway
-restarts, a new connection waits for up to eight seconds.
+you stop it. While the gateway restarts, a new connection waits for up to eight
+seconds.
+
+On Linux, the port serves only you and root. With --listen, and on other systems,
+it serves every user of this host.
 
 With --ephemeral, it also stops when its standard input closes, so it does not
 outlive a script that has started it with a pipe. When it stops, it ends its
 session, which frees the session's slot on a capped proxy.`,
-		Example: `  epx forward --listen 127.0.0.1:8118 --session cart &
-  chromium --proxy-server=http://127.0.0.1:8118`,
+		Example: `  epx forward --session cart | { read -r url; chromium --proxy-server="$url"; }
+  epx forward --listen 127.0.0.1:8118`,
 		Args: cmdline.NoArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runForward(cmd.Context(), o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("listen") {
+				o.audience = through.AllUsers
+			}
+			return runForward(cmd.Context(), o)
+		},
 	}
 
 	o.route.Register(f, cmd)
-	cmd.Flags().Var(&o.listen, "listen", "loopback address of the port; port 0 picks one")
+	cmd.Flags().Var(&o.listen, "listen", "open the port to every user of this host, at this loopback address; port 0 picks one")
 	cmd.Flags().BoolVar(&o.ephemeral, "ephemeral", false,
 		"stop when standard input closes, and end the session when stopping")
 	return cmd
@@ -92,7 +101,7 @@ func runForward(ctx context.Context, o *ForwardOptions) error {
 
 	dial = through.SharingUse(through.AwaitRestart(dial, g.Access.Credentials), os.Getenv("EGRESS_GATEWAY"))
 	fmt.Fprintf(o.Out, "http://%s\n", l.Addr())
-	return through.Forward(ctx, l, dial, g.URL.User, noteUnreachable(o.Notes))
+	return through.Forward(ctx, l, dial, g.URL.User, o.audience, notePortFailure(o.Notes))
 }
 
 // endSession ends the session of --session, if there is one, even after ctx has ended.

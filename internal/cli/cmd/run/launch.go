@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/localpeer"
 )
 
 // launch is one command of epx run.
@@ -138,7 +139,7 @@ func (l launch) openPort(ctx context.Context) (*through.Port, error) {
 		dial = l.logins.Watch(dial)
 	}
 
-	port, err := through.OpenPort(ctx, dial, added, noteUnreachable(l.Notes))
+	port, err := through.OpenPort(ctx, dial, added, notePortFailure(l.Notes))
 	if err != nil {
 		return nil, err
 	}
@@ -148,13 +149,16 @@ func (l launch) openPort(ctx context.Context) (*through.Port, error) {
 	return port, nil
 }
 
-// noteUnreachable returns what a local port calls when it cannot reach the gateway. Every
-// connection of a crawler fails during an outage, so it writes at most one note a minute.
-func noteUnreachable(notes io.Writer) func(error) {
-	sometimes := rate.Sometimes{Interval: time.Minute}
+// notePortFailure returns what a local port calls when it rejects a client or cannot reach the
+// gateway. Every connection of a crawler then fails, so it writes each note at most once a minute.
+func notePortFailure(notes io.Writer) func(error) {
+	unreachable, rejected := rate.Sometimes{Interval: time.Minute}, rate.Sometimes{Interval: time.Minute}
 	return func(err error) {
-		sometimes.Do(func() {
-			fmt.Fprintln(notes, "epx: the gateway is not reachable:", output.Printable(err.Error(), ""))
-		})
+		cause := output.Printable(err.Error(), "")
+		if errors.Is(err, localpeer.ErrStranger) {
+			rejected.Do(func() { fmt.Fprintln(notes, "epx: rejected a connection:", cause) })
+			return
+		}
+		unreachable.Do(func() { fmt.Fprintln(notes, "epx: the gateway is not reachable:", cause) })
 	}
 }
