@@ -79,17 +79,23 @@ func (v views) openConsole() (fetch func(path string) string, stop func()) {
 
 	jar, _ := cookiejar.New(nil)
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
-	origin := regexp.MustCompile(`^http://[^/]*`).FindString(started.Link)
+	signedIn, err := browser.Get(started.Link)
+	if err != nil {
+		v.Fatal(err)
+	}
+	signedIn.Body.Close()
+
+	// Paths and links are relative to the console's secret path.
+	home := signedIn.Request.URL
 	fetch = func(path string) string {
-		res, err := browser.Get(origin + path)
+		res, err := browser.Get(home.String() + path[1:])
 		if err != nil {
 			v.Fatal(err)
 		}
 		defer res.Body.Close()
 		page, _ := io.ReadAll(res.Body)
-		return string(page)
+		return strings.ReplaceAll(string(page), home.Path, "/")
 	}
-	fetch(strings.TrimPrefix(started.Link, origin))
 	return fetch, func() {
 		cancel()
 		running.Wait()

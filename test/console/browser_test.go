@@ -20,6 +20,8 @@ type browser struct {
 	*world
 	tab    context.Context
 	origin string
+	// home is the secret path of the pages, and empty if the link has not signed the browser in.
+	home string
 
 	mu                 sync.Mutex
 	messages, requests []string
@@ -53,6 +55,7 @@ func (w *world) browse(link string) *browser {
 	w.must(err)
 
 	b.do(chromedp.EmulateViewport(1440, 900), chromedp.Navigate(link))
+	b.home = b.awaitValue("document.body.dataset.home ?? ''", "")
 	return b
 }
 
@@ -80,7 +83,7 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	b.must(chromedp.Do(ctx, steps...))
 }
 
-func (b *browser) visit(path string) { b.Helper(); b.do(chromedp.Navigate(b.origin + path)) }
+func (b *browser) visit(path string) { b.Helper(); b.do(chromedp.Navigate(b.origin + b.home + path)) }
 
 // click clicks an element with the mouse. A navigation or refresh can invalidate the node that the
 // selector has just matched. No event has been sent then, so click looks the element up again.

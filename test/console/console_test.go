@@ -75,7 +75,7 @@ func (b *browser) visitEveryPage() {
 			// The first link leads to the page that is already open, so its text does not show that
 			// the new one has loaded.
 			b.awaitValue("window.previousPage = true", "true")
-			b.click(fmt.Sprintf("a[href=%q]", page[0]))
+			b.click(fmt.Sprintf("a[href$=%q]", page[0]))
 			b.awaitValue("'previousPage' in window", "false")
 			b.awaitText(page[1], page[2])
 			b.awaitValue("document.documentElement.scrollWidth <= innerWidth", "true")

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"golang.org/x/sys/unix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -55,9 +56,11 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 	b.awaitText("#speed", "shop.example 1 of 1")
 	b.awaitText("#speed", "30/m")
 	b.awaitText("#tiles", "of 0.01")
-	b.click(`#speed a[href^="/sites/shop.example"]`)
+	b.click(`#speed a[href*="/sites/shop.example"]`)
 	b.awaitText("main", "/item/")
 	b.checkQuiet()
+	b.visitOtherLocalServer()
+	b.returnFromBookmark("/sites/shop.example", "/item/")
 
 	pageSize.Store(1e6)
 	b.awaitValue("document.querySelector('#offline').hidden", "false")
@@ -68,6 +71,21 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 	if err := run.Wait(); run.ProcessState.ExitCode() != exit.BudgetSpent {
 		t.Errorf("epx run has ended with %v", err)
 	}
+}
+
+// visitOtherLocalServer fails if another port of the console's address gets a cookie.
+func (b *browser) visitOtherLocalServer() {
+	other := servers.Site(b.T, servers.AnyPort, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "The cookies are %q.", r.Header.Get("Cookie"))
+	})
+	b.do(chromedp.Navigate(other))
+	b.awaitText("body", `The cookies are "".`)
+}
+
+// returnFromBookmark opens a page without the console's secret path, and waits for its text.
+func (b *browser) returnFromBookmark(path, text string) {
+	b.do(chromedp.Navigate(b.origin + path))
+	b.awaitText("main", text)
 }
 
 // startInTerminal starts a command that writes to a terminal of its own, and returns its first line

@@ -83,7 +83,7 @@ func (b *browser) followBlockedSite() {
 	b.repeat(20*time.Millisecond, func() { b.inspect("http://shop.example/shoes/") })
 	b.visit("/")
 	b.awaitText("#attention", "shop.example blocks the source datacenter")
-	b.click("#attention a[href='/sites/shop.example']")
+	b.click("#attention a[href$='/sites/shop.example']")
 	b.awaitText("#groups", "datacenter source Blocked")
 	b.awaitText("#groups", "1 4 per GB")
 	b.awaitText("#busiest", "acme")
@@ -95,7 +95,7 @@ func (b *browser) followBlockedSite() {
 	b.awaitValue("document.body.innerText.includes('token=secret')", "false")
 	b.pauseRequests()
 
-	b.click("#nav a[href='/costs']")
+	b.click("#nav a[href$='/costs']")
 	b.awaitText("#budgets", "acme default Available")
 	b.awaitText("#bill", "shop.example 0.")
 	b.click("#bill a[href*='by=group']")

@@ -66,6 +66,9 @@ type Console struct {
 	// session is the value of the cookie, and csrf the token of every action. Both last as long as
 	// the process.
 	session, csrf string
+	// home is the secret path below which all pages are. Browsers send a cookie to every port of a
+	// host (RFC 6265, section 8.5), so only a path that other servers do not know keeps it from them.
+	home string
 }
 
 // New returns a console. It does not block, and fetches nothing until a page is requested.
@@ -75,7 +78,7 @@ func New(o Options) (*Console, error) {
 	}
 
 	c := &Console{
-		o: o, mux: http.NewServeMux(), session: rand.Text(), csrf: rand.Text(),
+		o: o, mux: http.NewServeMux(), session: rand.Text(), csrf: rand.Text(), home: "/s/" + rand.Text(),
 		links: links{key: o.Key, notBefore: time.Now(), used: map[string]bool{}},
 	}
 	c.feeds = c.newFeeds()

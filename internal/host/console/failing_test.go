@@ -28,7 +28,7 @@ func TestOverview_ASiteWithOnlyFailuresIsNeverGreen(t *testing.T) {
 		x.carry(gatewayapi.Usage{Principal: "default", Target: "shop.example", Connections: 3, Failures: 3})
 		x.open(nil)
 
-		if page := x.shows("/"); !strings.Contains(page, `dot `+c.tone+`"><a href="/sites/shop.example`) {
+		if page := x.shows("/"); !strings.Contains(page, `dot `+c.tone+`"><a href="`+x.console.home+`/sites/shop.example`) {
 			t.Errorf("the site's dot is not %s", c.tone)
 		}
 		x.shows("/sites/shop.example", c.says)

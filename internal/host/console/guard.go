@@ -14,6 +14,7 @@ const (
 	contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; " +
 		"base-uri 'none'; frame-ancestors 'none'"
 	maxFormBytes = 4 << 10
+	cookieName   = "epx-console"
 )
 
 // staticTypes replaces the host's table. On Windows, any program can change that table, and a
@@ -56,7 +57,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !reads && !equal(r.Header.Get("X-CSRF-Token"), c.csrf):
 		http.Error(w, "The CSRF token is missing or outdated. Reload the page.", http.StatusForbidden)
 	default:
-		c.mux.ServeHTTP(w, r)
+		http.StripPrefix(c.home, c.mux).ServeHTTP(w, r)
 	}
 }
 
@@ -73,22 +74,19 @@ func (c *Console) ownHost(r *http.Request) bool {
 }
 
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
-	if !c.links.redeem(r.URL.Query().Get("code")) && !c.signedIn(r) {
+	if !c.links.redeem(r.URL.Query().Get("code")) {
 		render(w, http.StatusUnauthorized, "signin", nil)
 		return
 	}
 	// Strict would drop the cookie from the redirect if the link was clicked on another site. No
 	// GET changes anything.
-	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: c.session, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode}) //nolint:gosec // plain HTTP
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: c.session, Path: c.home + "/", HttpOnly: true, SameSite: http.SameSiteLaxMode}) //nolint:gosec // plain HTTP
+	http.Redirect(w, r, c.home+"/", http.StatusSeeOther)
 }
 
 func (c *Console) signedIn(r *http.Request) bool {
-	cookie, err := r.Cookie(cookieName(r))
-	return err == nil && equal(cookie.Value, c.session)
+	cookie, err := r.Cookie(cookieName)
+	return err == nil && equal(cookie.Value, c.session) && strings.HasPrefix(r.URL.Path, c.home+"/")
 }
-
-// cookieName contains the port, because browsers share cookies between the ports of a host.
-func cookieName(r *http.Request) string { return "epx-console-" + (&url.URL{Host: r.Host}).Port() }
 
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

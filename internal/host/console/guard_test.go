@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -47,7 +48,9 @@ func TestLink_WorksOnce(t *testing.T) {
 	link := Link("", x.console.o.Key)
 	for _, path := range append(pages(), "/login", "/login?code=x.y", earlier,
 		Link("", []byte("another key")), link+"x") {
-		x.want(http.StatusUnauthorized, "GET "+path, "")
+		if page := x.want(http.StatusUnauthorized, "GET "+path, ""); strings.Contains(page, x.console.home) {
+			t.Errorf("%s shows the secret path to a stranger", path)
+		}
 	}
 
 	for path, form := range actions() {
@@ -170,6 +173,24 @@ func TestPages_KeepForeignTextAsText(t *testing.T) {
 	if policy := resp.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") ||
 		strings.Contains(policy, "unsafe") {
 		t.Errorf("the policy is %q", policy)
+	}
+}
+
+func TestPages_LinkOnlyBelowTheSecretPath(t *testing.T) {
+	t.Parallel()
+	reference := regexp.MustCompile(`(?:href|action)="(/[^"]*)`)
+	empty, full := newRig(t), newRig(t)
+	full.populate("text")
+
+	for _, x := range []*rig{empty, full} {
+		x.open(nil)
+		for _, path := range pages() {
+			for _, found := range reference.FindAllStringSubmatch(x.shows(path), -1) {
+				if to := found[1]; !strings.HasPrefix(to, x.console.home+"/") && !strings.HasPrefix(to, "/static/") {
+					t.Errorf("%s refers to %s", path, to)
+				}
+			}
+		}
 	}
 }
 

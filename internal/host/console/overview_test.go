@@ -40,7 +40,9 @@ func TestOverview_SaysWhyACrawlIsSlowAndListsItFirst(t *testing.T) {
 
 	page := x.shows("/", "Queued requests 26 now",
 		"1/m 26 5,200 ms 40 ms paced at a stated 1/m in total busy.example 1 of 1")
-	for _, row := range []string{`dot warn"><a href="/sites/slow.example`, `dot ok"><a href="/sites/busy.example`} {
+	for _, row := range []string{
+		`dot warn"><a href="` + x.console.home + "/sites/slow.example", `dot ok"><a href="` + x.console.home + "/sites/busy.example",
+	} {
 		if !strings.Contains(page, row) {
 			t.Errorf("the overview lacks %s", row)
 		}

@@ -233,10 +233,14 @@ func pages() []string {
 	}
 }
 
-// send makes the request "METHOD /path". headers are names and values.
+// send makes the request "METHOD /path", for a page or an action below the console's home. headers
+// are names and values.
 func (x *rig) send(request, form string, headers ...string) (*http.Response, string) {
 	x.Helper()
 	method, path, _ := strings.Cut(request, " ")
+	if !strings.HasPrefix(path, "/login") && !strings.HasPrefix(path, "/static/") {
+		path = x.console.home + path
+	}
 	r, err := http.NewRequest(method, x.url+path, strings.NewReader(form))
 	x.must(err)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")

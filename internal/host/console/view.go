@@ -151,13 +151,18 @@ func (v *view) ProxyLabel(key string) string {
 	return withoutNamespace(key)
 }
 
+// Home returns what the path of each page and action begins with.
+func (v *view) Home() string { return v.c.home }
+
 // To returns a link to path that keeps the window. pairs are names and values of parameters.
 func (v *view) To(path string, pairs ...string) string {
-	return link(path, url.Values{}, append(pairs, "window", v.Query.Get("window")))
+	return link(v.Home()+path, url.Values{}, append(pairs, "window", v.Query.Get("window")))
 }
 
 // With returns a link to this page with some parameters changed. An empty value removes one.
-func (v *view) With(pairs ...string) string { return link(v.r.URL.Path, maps.Clone(v.Query), pairs) }
+func (v *view) With(pairs ...string) string {
+	return link(v.Home()+v.r.URL.Path, maps.Clone(v.Query), pairs)
+}
 
 func link(path string, query url.Values, pairs []string) string {
 	for i := 0; i+1 < len(pairs); i += 2 {

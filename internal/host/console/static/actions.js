@@ -20,6 +20,8 @@ async function post(url, body) {
   return text;
 }
 
+const fetchPassword = () => post(`${document.body.dataset.home}/connect/password`);
+
 function confirmed(question, consequence, verb) {
   const dialog = element('confirm');
   element('question').textContent = question;
@@ -46,7 +48,7 @@ async function submit(form) {
 async function togglePassword(button) {
   const mark = element('snippet').querySelector('mark');
   const show = !('keep' in mark.dataset);
-  mark.textContent = show ? await post('/connect/password') : 'PASSWORD';
+  mark.textContent = show ? await fetchPassword() : 'PASSWORD';
   button.textContent = show ? 'Hide password' : 'Show password';
   for (const node of [mark, button]) node.toggleAttribute('data-keep', show);
 }
@@ -54,7 +56,7 @@ async function togglePassword(button) {
 async function copy() {
   if (!navigator.clipboard) throw new Error('The browser allows copying only on localhost. Select the text instead.');
   const snippet = element('snippet').cloneNode(true);
-  if (element('reveal')) snippet.querySelector('mark').textContent = await post('/connect/password');
+  if (element('reveal')) snippet.querySelector('mark').textContent = await fetchPassword();
   await navigator.clipboard.writeText(snippet.textContent);
   toast('Copied.', 'ok');
 }
