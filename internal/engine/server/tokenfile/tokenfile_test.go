@@ -47,6 +47,10 @@ func TestParse(t *testing.T) {
 		"two tokens of one": {
 			"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-next}\n", "",
 		},
+		"two tokens of one, with different rights": {
+			"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, gatewayOnly: true, token: " + secret + "-next}\n",
+			"tokens[1].gatewayOnly: it must be the same",
+		},
 		"as JSON":    {`{"tokens":[{"name":"a","token":"` + secret + `"}]}`, ""},
 		"empty":      {"", "0 entries"},
 		"no entries": {"tokens:\n", "0 entries"},
