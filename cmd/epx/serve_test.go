@@ -90,11 +90,15 @@ func linkShows(t *testing.T, link, path string, texts ...string) {
 		page, _ := io.ReadAll(res.Body)
 		return string(page)
 	}
-	fetch(link)
+	signedIn, err := browser.Get(link)
+	if err != nil {
+		t.Fatal(err)
+	}
+	signedIn.Body.Close()
 
-	origin := link[:len("http://")+strings.Index(link[len("http://"):], "/")]
+	home := strings.TrimSuffix(signedIn.Request.URL.String(), "/")
 	eventually.Succeeds(t, fmt.Sprint("the console showing ", texts), func() error {
-		if page := fetch(origin + path); hasAll(page, texts) != nil || strings.Contains(page, "Out of date") {
+		if page := fetch(home + path); hasAll(page, texts) != nil || strings.Contains(page, "Out of date") {
 			return fmt.Errorf("the page is %s", page)
 		}
 		return nil
