@@ -10,9 +10,9 @@
 // testdata/stored has one directory for each commit that has added or extended a stored format, with
 // what that commit wrote: the objects and files of local and gcp proxies, pools, Sites and Budgets,
 // lease and usage stores, imported objects, and the tokens, saved flags, saved imports, last good
-// list, state of notifications, log of events, stored and loaded objects and summary file of epx. It
-// also has whole data directories of epx up and epx serve, which make test-full opens as root. The
-// kubernetes and kvm providers keep their samples in their own testdata.
+// list, state of notifications, log of events, stored and loaded objects, spending of runs and summary
+// file of epx. It also has whole data directories of epx up and epx serve, which make test-full opens
+// as root. The kubernetes and kvm providers keep their samples in their own testdata.
 //
 // Never edit or remove a sample, or a line of names/lease-store.txt. After a commit that changes a
 // stored format, run this as root, and keep the files of that format in a new directory:

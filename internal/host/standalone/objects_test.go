@@ -20,7 +20,7 @@ func TestChangeObjects_KeepsWhatTheNextStartCanRead(t *testing.T) {
 	}
 
 	// An older epx serve rejects a field that the command knows.
-	newLoadRecorder(dir, "default", func(string) {}, func(string) {}).record(embedded.Load{
+	newLoadRecorder(dir, &embedded.Inputs{Namespace: "default"}, func(string) {}, func(string) {}).record(embedded.Load{
 		Stored: []byte("rejected"), Rejected: errors.New("unknown field"),
 	})
 
