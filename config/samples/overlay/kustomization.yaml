@@ -13,7 +13,9 @@ components:
 # - ../../components/provider-gcp
 # - ../../components/provider-kvm
 # The gateway, and its TLS listener. The gateway needs a token of its own, and must come before discovery-tls.
+# gateway-api-tls encrypts its connection to the operator, and needs the Secret of make gateway-api-secret.
 # - ../../components/gateway
+# - ../../components/gateway-api-tls
 # - ../../components/gateway-tls
 # A CA with which the gateway inspects HTTPS. It needs the Secrets of make inspection-secrets.
 # - ../../components/inspection
