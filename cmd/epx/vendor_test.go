@@ -94,7 +94,7 @@ func presetsAreAdmitted(u *user) {
 	var manifests []string
 	for _, p := range presets {
 		manifests = append(manifests,
-			u.epx("create", "vendor", p.Name, "--preset", p.Name, "--endpoint", "127.0.0.1:7777", "--dry-run"))
+			u.epx("create", "vendor", p.Name, "--preset", p.Name, "--endpoint", "127.0.0.1:7777", "--price-per-request", "0", "--dry-run"))
 	}
 
 	if r := u.run(strings.Join(manifests, "\n---\n"), "apply", "--dry-run", "-f", "-"); r.code != 0 ||
