@@ -71,8 +71,10 @@ func TestCreateToken_GivesProxyPasswordsOnlyWithLeases(t *testing.T) {
 	t.Parallel()
 	r := newVendorRig(t)
 	r.serve(t)
+	writeFile(t, filepath.Join(r.dir, "data"), "keys/tokens.yaml", "tokens: [{name: old, token: ABCDEFGHIJKLMNOPQRSTUVWXYZ}]")
 
-	t.Run("a new token uses only the gateway", func(t *testing.T) {
+	tests := map[string]func(*testing.T){}
+	tests["a new token uses only the gateway"] = func(t *testing.T) {
 		r.output(t, "create token alice --observer")
 		alice := r.apiAs(t, "alice")
 		if status, body := alice("POST /v1/leases"); status != http.StatusForbidden || !strings.Contains(body, "--leases") {
@@ -108,9 +110,9 @@ func TestCreateToken_GivesProxyPasswordsOnlyWithLeases(t *testing.T) {
 				t.Errorf("/v1/%s responded with %d %s", path, status, body)
 			}
 		}
-	})
+	}
 
-	t.Run("a token with --leases gets the password until --leases=false", func(t *testing.T) {
+	tests["a token with --leases gets the password until --leases=false"] = func(t *testing.T) {
 		r.output(t, "create token bob --leases")
 		bob := r.apiAs(t, "bob")
 		if status, body := bob("POST /v1/leases"); status != http.StatusCreated || !strings.Contains(body, listedPassword) {
@@ -122,14 +124,14 @@ func TestCreateToken_GivesProxyPasswordsOnlyWithLeases(t *testing.T) {
 			status, _ := bob("POST /v1/leases")
 			return status == http.StatusForbidden
 		})
-	})
+	}
 
-	t.Run("a stored token keeps its leases when the command is repeated", func(t *testing.T) {
-		writeFile(t, filepath.Join(r.dir, "data"), "keys/tokens.yaml", "tokens: [{name: old, token: ABCDEFGHIJKLMNOPQRSTUVWXYZ}]")
+	tests["a stored token keeps its leases when the command is repeated"] = func(t *testing.T) {
 		r.output(t, "create token old --observer")
 		r.output(t, "create token later") // This waits until the file has been read.
 		if status, body := r.apiAs(t, "old")("POST /v1/leases"); status != http.StatusCreated || !strings.Contains(body, listedPassword) {
 			t.Errorf("a request for a lease got %d %s", status, body)
 		}
-	})
+	}
+	together(t, tests)
 }
