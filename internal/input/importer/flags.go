@@ -117,6 +117,7 @@ func (f *Flags) Open(ctx context.Context, stdin io.Reader, stderr io.Writer, nam
 
 	o, args := &f.o, f.locations
 	o.source = ownSource
+	o.list.AllowPartial = !f.staysUp // Reading the list again would drop the proxies that are missing.
 	switch {
 	case len(f.proxies) > 0:
 		proxy, err := readProxy(ProxyFlag, f.proxies[0])

@@ -37,6 +37,7 @@ func (r *Reader) Read(
 	}
 
 	o.list.SkipInvalid = true
+	o.list.AllowPartial = true
 	o.list.Notify = func(text string) { notify(stderr, text) }
 	c, err := o.read(ctx, stdin, stderr)
 	return c.entries, c.skipped, err

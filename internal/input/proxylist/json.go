@@ -82,7 +82,8 @@ func (p *Parser) readJSON(text string) (next string, err error) {
 		return "", fmt.Errorf("%w in this JSON, which may be the vendor's error message", errEmpty)
 	}
 	p.announced = max(p.announced, page.paging.total)
-	return page.paging.link()
+	p.hasMore = page.paging.hasMore()
+	return page.paging.next, nil
 }
 
 // plainJSON removes comment lines and indentation, which can be non-breaking spaces. No JSON string

@@ -1,7 +1,6 @@
 package proxylist
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 )
@@ -55,10 +54,5 @@ func (p *paging) set(name string, v value) {
 	}
 }
 
-// link returns the URL of the next page, or "" if this is the last.
-func (p *paging) link() (string, error) {
-	if p.next == "" && (p.more || 0 < p.page && p.page < p.pages) {
-		return "", errors.New("the list is partial: it has a next page but no URL for it; ask the vendor for a larger page or a plain list")
-	}
-	return p.next, nil
-}
+// hasMore reports whether another page exists, whether or not there is a link to it.
+func (p *paging) hasMore() bool { return p.more || 0 < p.page && p.page < p.pages }

@@ -1,8 +1,8 @@
 // Package proxylist parses the proxy lists that vendors export and people save: lines, tables and JSON.
 //
-// A list is accepted whole or not at all, unless the user asks to skip invalid entries
-// (invalid.go). A line is accepted only if it has exactly one reading. Any part of a list can be a
-// password, so errors give line numbers and never quote the input.
+// A list is accepted whole or not at all, unless the caller allows a partial list or skips invalid
+// entries (invalid.go). A line is accepted only if it has exactly one reading. Any part of a list can
+// be a password, so errors give line numbers and never quote the input.
 package proxylist
 
 import (
@@ -69,6 +69,9 @@ type Options struct {
 	Columns []string
 	// SkipInvalid leaves out invalid entries. An ambiguous list and an error page are still rejected.
 	SkipInvalid bool
+	// AllowPartial accepts a list whose further pages cannot be fetched, and tells Notify. It is for
+	// callers that delete nothing because it is missing from the list.
+	AllowPartial bool
 	// Notify, if set, is given a sentence about a part of the list that was not read and may matter.
 	Notify func(string)
 }
@@ -84,6 +87,8 @@ type Parser struct {
 	problems Problems
 	// announced is the number of entries that the list says it has.
 	announced int
+	// hasMore says that the latest page is not the last of the list.
+	hasMore bool
 	// hasLinks says that the list has change-IP links.
 	hasLinks bool
 }
@@ -107,7 +112,7 @@ func (p *Parser) OnlyPage(data []byte) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if next != "" {
+	if next != "" && !p.options.AllowPartial {
 		return nil, errors.New("this is only one page of the list, because it links to a next page; import from the vendor's URL instead")
 	}
 	return p.Entries()
@@ -117,6 +122,7 @@ func (p *Parser) OnlyPage(data []byte) ([]Entry, error) {
 // be relative and may hold a token.
 func (p *Parser) Page(data []byte) (next string, err error) {
 	p.page++
+	p.hasMore = false
 	entriesBefore, problemsBefore := len(p.entries), len(p.problems)
 	if next, err = p.readPage(data); err != nil {
 		return "", err
@@ -173,7 +179,7 @@ func (p *Parser) readPage(data []byte) (next string, err error) {
 }
 
 // Entries returns the distinct entries of all pages, in their order. It fails if there are none, if
-// there are fewer than the list announced, or if some are invalid and may not be skipped.
+// the list is partial and may not be, or if some are invalid and may not be skipped.
 func (p *Parser) Entries() ([]Entry, error) {
 	if p.count == 0 {
 		return nil, errEmpty
@@ -186,8 +192,8 @@ func (p *Parser) Entries() ([]Entry, error) {
 			fmt.Errorf("%s\nCorrect the list, or pass --skip-invalid to use the %d of %d entries that are valid",
 				p.problems, len(p.entries), p.count)
 	}
-	if p.count < p.announced {
-		return nil, fmt.Errorf("the list is partial: it announces more entries than the %d that it has; ask the vendor for a larger page or a plain list", p.count)
+	if err := p.checkWhole(); err != nil {
+		return nil, err
 	}
 
 	if p.hasLinks && p.options.Notify != nil {
@@ -195,6 +201,28 @@ func (p *Parser) Entries() ([]Entry, error) {
 	}
 	p.entries = distinct(p.entries)
 	return slices.Clip(p.entries), nil
+}
+
+// checkWhole returns an error if the list says that it has more than was read, unless that is allowed.
+func (p *Parser) checkWhole() error {
+	var sign string
+	switch {
+	case p.count < p.announced:
+		sign = fmt.Sprintf("it announces more entries than the %d that it has", p.count)
+	case p.hasMore:
+		sign = "it has a next page that cannot be fetched"
+	default:
+		return nil
+	}
+
+	text := "the list is partial: " + sign + "; ask the vendor for a larger page or a plain list"
+	if !p.options.AllowPartial {
+		return errors.New(text)
+	}
+	if p.options.Notify != nil {
+		p.options.Notify("Warning: " + text + ". The entries that were read are used.")
+	}
+	return nil
 }
 
 // Skipped returns the invalid entries that Entries has left out.
