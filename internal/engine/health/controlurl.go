@@ -134,7 +134,7 @@ func fetchDirectly(ctx context.Context, url string) error {
 		return errInvalidURL
 	}
 
-	req.Header.Set("User-Agent", userAgent)
+	req.Header.Set("User-Agent", UserAgent)
 	client := &http.Client{
 		// The Transport has no Proxy function, so it ignores HTTP_PROXY.
 		Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes},

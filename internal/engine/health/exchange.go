@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-const userAgent = "egress-proxies-operator"
+// UserAgent is that of every probe.
+const UserAgent = "egress-proxies-operator"
 
 var errReadLimit = errors.New("larger than 64 KiB")
 
@@ -66,7 +67,7 @@ func (x *exchange) run() (got answer, failed *failure) {
 	if !x.tunnelled() {
 		return x.get(x.conn, x.url.absolute, x.via.Authorization())
 	}
-	if err := upstream.Tunnel(x.conn, x.via, x.url.authority, "User-Agent: "+userAgent+"\r\n"); err != nil {
+	if err := upstream.Tunnel(x.conn, x.via, x.url.authority, "User-Agent: "+UserAgent+"\r\n"); err != nil {
 		return answer{}, x.withWords(tunnelFailure(x.via, err), upstream.ResponseOf(err))
 	}
 	if !x.url.https {
@@ -122,7 +123,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 
 	_, err := fmt.Fprintf(rw,
 		"GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
-		uri, x.url.hostHeader, userAgent, fields)
+		uri, x.url.hostHeader, UserAgent, fields)
 	if err != nil {
 		return answer{}, responseFailure(stageRequest, err)
 	}

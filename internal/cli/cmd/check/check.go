@@ -1,7 +1,8 @@
 // Package check implements epx check, which says which entries of a list work.
 //
 // It probes all entries (probe.go), repeats the failures that its own load may have caused
-// (recheck.go), and then asks the user's site through each working entry (site.go).
+// (recheck.go), and then asks the user's site through each working entry (site.go). After each of
+// the two pages, it fails the entries that have given the user's address away (leak.go).
 package check
 
 import (
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/time/rate"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -57,7 +59,10 @@ give --proxy in place of LIST.
 
 With URL, each entry that passes its probe also requests that page, and
 --write-working keeps it only if the site serves it. The exit code is 1 if no
-entry works, or if the site serves none.`,
+entry works, or if the site serves none.
+
+If URL or --probe-url is an http:// page that echoes the request's header fields,
+an entry fails if it passes your address on, as Squid does by default.`,
 		Example: `  epx check list.txt
   epx check list.txt https://shop.example/ --write-working good.txt
   epx check --proxy 192.0.2.10:8080 https://shop.example/
@@ -161,6 +166,7 @@ func run(ctx context.Context, o *Options) error {
 	entries := newEntries(listed)
 	c.probeAll(ctx, entries)
 	c.recheck(ctx, entries)
+	c.failLeaks(ctx, entries, o.probe, rate.NewLimiter(rate.Inf, 1))
 	if page != nil {
 		c.visitAll(ctx, entries, page)
 	}

@@ -36,6 +36,8 @@ type entry struct {
 	// exit is what further connections have shown, if the probe has seen an address.
 	exit  health.ExitComparison
 	visit visit
+	// forwarded has the addresses in the forwarding fields that the latest page has echoed.
+	forwarded []netip.Addr
 }
 
 func newEntries(listed []proxylist.Entry) []*entry {
@@ -113,6 +115,7 @@ func (c *checker) probe(ctx context.Context, e *entry) {
 	target := e.target(c.settings)
 	target.Listed = true
 	target.ObserveCountry = c.settings.ObserveExit
+	target.OnResponse = func(r *health.Response) { e.forwarded = forwardedAddresses(r.Body.Content) }
 	result := c.prober.Probe(ctx, target)
 	if ctx.Err() != nil {
 		return

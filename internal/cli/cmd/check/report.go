@@ -28,7 +28,7 @@ type Item struct {
 	Address string `json:"address,omitempty"`
 	Scheme  string `json:"scheme,omitempty"`
 	Result  state  `json:"result"`
-	// Reason is that of a Proxy's Healthy condition.
+	// Reason is that of a Proxy's Healthy condition, or reasonLeak.
 	Reason        string `json:"reason,omitempty"`
 	Cause         string `json:"cause,omitempty"`
 	LatencyMillis int64  `json:"latencyMillis,omitempty"`

@@ -104,11 +104,13 @@ func (c *checker) visitAll(ctx context.Context, entries []*entry, page *sitePage
 		e.visit = c.visit(ctx, e, page, turns)
 		bar.add(1)
 	})
+	c.failLeaks(ctx, entries, page.request, turns)
 }
 
 // visit returns the zero value if it is interrupted.
 func (c *checker) visit(ctx context.Context, e *entry, page *sitePage, turns *rate.Limiter) visit {
 	var response *health.Response
+	e.forwarded = nil
 	target := e.target(page.request)
 	target.OnResponse = func(r *health.Response) { response = r }
 	for try := 1; turns.Wait(ctx) == nil; try++ {
@@ -120,6 +122,7 @@ func (c *checker) visit(ctx context.Context, e *entry, page *sitePage, turns *ra
 		case result.Inconclusive:
 			return visit{}
 		case response != nil:
+			e.forwarded = forwardedAddresses(response.Body.Content)
 			return page.judge(response, result)
 		case try == siteTries || result.Reason == v1alpha1.ReasonTimeout:
 			return visit{Result: unreachable, Cause: causeOf(result)}
