@@ -157,9 +157,7 @@ func TestServe_CommandsChangeOnlyValidObjectsThatNoFileHas(t *testing.T) {
 	remote := newUser(t).in(t, "EGRESS_API="+env["EGRESS_API"], "DISCOVERY_TOKEN="+env["DISCOVERY_TOKEN"])
 	remote.expect(3, "on the host of epx up or epx serve", "create", "site", "remote.example")
 	remote.expect(3, "on the host of epx up or epx serve", "delete", "budget", "crawl/traffic")
-	if status := remote.epx("status"); strings.Contains(status, "not checked") {
-		t.Errorf("epx serve has no pools to check, but epx status says:\n%s", status)
-	}
+	remote.epx("status")
 	if got := u.names("sites") + "; " + u.names("budgets"); got != "; traffic" {
 		t.Fatalf("after commands that change nothing, the objects are %q", got)
 	}

@@ -5,8 +5,10 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,20 +21,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 )
 
-// clusterWithStalledPool starts an API, and returns the Kubernetes API of its cluster.
-func clusterWithStalledPool(t *testing.T) kube.WithWatch {
-	cluster := fakeCluster(t)
-	serveReport(t, gatewayapi.Report{})
+// serveStalledPool starts an API whose operator has a stalled pool, and reports those writes.
+func serveStalledPool(t *testing.T, writes ...server.RejectedWrite) {
+	stalled := v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "eu"}}
+	stalled.Status.Conditions = []metav1.Condition{{
+		Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: "Broken",
+		Message: `proxies "eu-1" is forbidden: no finalizers`,
+	}}
 
-	stalled := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "eu"}}
-	stalled.Status.Conditions = []metav1.Condition{
-		{Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: "Broken", Message: "the cause"},
-		{Type: v1alpha1.ConditionStalled, Status: metav1.ConditionTrue, Reason: "Broken", Message: "the cause"},
-	}
-	if err := cluster.Create(t.Context(), stalled); err != nil {
-		t.Fatal(err)
-	}
-	return cluster.(kube.WithWatch)
+	serveReport(t, gatewayapi.Report{}, func(o *server.Options) {
+		o.Tokens = onlyAlice{}
+		o.Cluster = &server.Cluster{
+			Pools:          func(context.Context) []v1alpha1.ProxyPool { return []v1alpha1.ProxyPool{stalled} },
+			Providers:      func() []v1alpha1.ProviderHealth { return nil },
+			RejectedWrites: func() []server.RejectedWrite { return writes },
+		}
+	})
 }
 
 func (v views) run(line string) (out string, code int) {
@@ -41,45 +45,39 @@ func (v views) run(line string) (out string, code int) {
 	return printed.String(), code
 }
 
-func TestStatus_SaysThatItHasNotCheckedThePoolsOfAnUnknownCluster(t *testing.T) {
-	v := views{t, clusterWithStalledPool(t)}
-
-	const reason = "the operator's cluster is unknown; pass --context or --kubeconfig"
-	out, code := v.run("status --check")
-	if code != 0 || !strings.Contains(out, "\nPools       not checked: "+reason+"\n") ||
-		strings.Contains(out, "Needs attention") {
-		t.Errorf("epx status --check exits with %d:\n%s", code, out)
-	}
-	if out, _ := v.run("status -o json"); !strings.Contains(out, `"poolsNotChecked": "`+reason) {
-		t.Errorf("the JSON lacks the reason:\n%s", out)
-	}
-	if items, _ := v.console(); len(items) > 0 {
-		t.Errorf("the console lists %q", items)
-	}
-
-	out, code = v.run("status --check --context crawl")
-	if code != 1 || !strings.Contains(out, "pool eu: the cause") || strings.Contains(out, "not checked") {
-		t.Errorf("with --context, epx status --check exits with %d:\n%s", code, out)
-	}
-}
-
-func TestStatus_SaysThatItHasNotCheckedPoolsThatTheUserMayNotList(t *testing.T) {
-	v := views{t, interceptor.NewClient(clusterWithStalledPool(t), interceptor.Funcs{
+func TestStatus_ChecksPoolsWithoutAccessToKubernetes(t *testing.T) {
+	forbidden := interceptor.NewClient(fakeCluster(t).(kube.WithWatch), interceptor.Funcs{
 		List: func(context.Context, kube.WithWatch, kube.ObjectList, ...kube.ListOption) error {
 			return apierrors.NewForbidden(schema.GroupResource{Resource: "proxypools"}, "", errors.New("no role"))
 		},
-	})}
+	})
+	serveStalledPool(t)
 
-	out, code := v.run("status --check --context crawl")
-	if code != 0 || !strings.Contains(out, "\nPools       not checked: proxypools is forbidden: no role\n") {
-		t.Errorf("epx status --check exits with %d:\n%s", code, out)
-	}
+	const want = `(?s)\neu +0/0 .*Needs attention:\n  pool eu: .* no finalizers\n$`
+	runSteps(t, forbidden, []step{
+		{"status --check", 1, want},
+		{"status --check --context crawl", 1, want},
+		{"status --check --namespace other", 0, ``},
+		{"top", 0, `pool eu: .* no finalizers`},
+	})
 }
 
-func TestStatus_DoesNotMentionPoolsIfTheInstallationCannotHaveAny(t *testing.T) {
-	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.WithoutPools = true })
-
-	if out, notes, code := epx("status --check"); code != 0 || strings.Contains(out, "Pools") {
-		t.Errorf("epx status --check exits with %d:\n%s%s", code, out, notes)
+func TestStatus_NamesARejectedWriteThatNoPoolExplains(t *testing.T) {
+	rejected := func(name, reason string) server.RejectedWrite {
+		return server.RejectedWrite{
+			Kind: "Proxy", Namespace: "default", Name: name, Since: time.Now(),
+			Error: fmt.Sprintf("proxies %q is forbidden: %s", name, reason),
+		}
 	}
+	isolate(t)
+	serveStalledPool(t, rejected("eu-2", "no finalizers"), rejected("b", "frozen\x1b[2J"), rejected("c", "frozen"))
+	runSteps(t, nil, []step{
+		{"status --check", 1, `attention:\n  pool eu: .*\n  Kubernetes rejects .* the Proxy b since .*: frozen \[2J\n$`},
+	})
+
+	// Alice is no observer.
+	t.Setenv("DISCOVERY_TOKEN", alicesToken)
+	runSteps(t, nil, []step{
+		{"status --check", 1, `attention:\n  pool eu: Broken\n  Kubernetes rejects .*log has the reason\n$`},
+	})
 }

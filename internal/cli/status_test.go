@@ -312,7 +312,7 @@ func TestStatus_NamesTheOutageOfAListAndOfAllProxies(t *testing.T) {
 	set("b1", fleet.Healthy)
 
 	for _, step := range []struct{ dies, want string }{
-		{"a1", `1 proxy is unhealthy`},
+		{"a1", `1 proxy is unhealthy`}, // It is half of its list.
 		{"a2", `no proxy of the list a is available; one has failed like this: refused\n  2 proxies are unhealthy`},
 		{"b1", `no proxy is available; .*\n  no proxy of the list a `},
 	} {

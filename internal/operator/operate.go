@@ -27,6 +27,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/expiry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/providerhealth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/sites"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
@@ -166,11 +168,12 @@ type app struct {
 	clock      clock.RealClock
 	store      *fleet.Store
 	core       *Core
+	pools      *pool.Reconciler
 	providers  *registry.Registry
 	// serverClock follows the API server's clock.
 	serverClock *serverclock.Clock
 	// events records the Events of all components, which therefore share its limits.
-	events *eventlimit.Recorder
+	events *rejection.Recorder
 	// certificates holds the certificates that are reloaded from files, keyed by their use, such as
 	// "metrics".
 	certificates map[string]metrics.Certificate
@@ -190,8 +193,8 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 		return err
 	}
 
-	a.events = eventlimit.New(a.mgr.GetEventRecorder("egress-proxies-operator"),
-		eventlimit.Options{Clock: a.clock, Metrics: m})
+	a.events = rejection.NewRecorder(eventlimit.New(a.mgr.GetEventRecorder("egress-proxies-operator"),
+		eventlimit.Options{Clock: a.clock, Metrics: m}), a.clock)
 	var refresh func()
 	if err := a.buildProviders(ctx, file, m, &refresh); err != nil {
 		return err
@@ -211,7 +214,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	}
 
 	reloading.refresh, refresh = monitor.Refresh, monitor.Refresh
-	if err := a.serveAPI(m); err != nil {
+	if err := a.serveAPI(m, monitor); err != nil {
 		return err
 	}
 	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)),
@@ -282,7 +285,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		return nil, err
 	}
 
-	pools := &pool.Reconciler{
+	a.pools = &pool.Reconciler{
 		Settings: pool.Settings{
 			ProvisioningTimeout: a.o.provisioningTimeout,
 			CooldownWindow:      a.o.cooldownWindow,
@@ -293,7 +296,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		WithinTerm: a.leadership.WithinTerm, ServerClock: a.serverClock,
 	}
 
-	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{
+	return synced, a.pools.SetupWithManager(ctx, a.mgr, pool.Watch{
 		Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced, Informers: &a.caches,
 	})
 }
@@ -305,7 +308,7 @@ func (a *app) managesInstances() bool {
 
 // serveAPI registers the HTTP API, the reloader of its token file, and the gauges that read from
 // both.
-func (a *app) serveAPI(m *metrics.Metrics) error {
+func (a *app) serveAPI(m *metrics.Metrics, monitor *providerhealth.Monitor) error {
 	o, principals := a.o, a.files.principals
 	external, err := o.externalNetworks()
 	if err != nil {
@@ -322,6 +325,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		},
 		OnPace:     a.paced.Notify,
 		Unreadable: a.caches.unreadable,
+		Cluster:    &server.Cluster{Pools: a.pools.Pools, Providers: monitor.Health, RejectedWrites: a.events.Current},
 		ClockLead:  a.serverClock.ExcessiveLead,
 		Providers:  &preflight.Runner{Lookup: a.providers.Lookup},
 		Token:      o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth,

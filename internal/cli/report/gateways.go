@@ -29,7 +29,6 @@ func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *
 
 	s.ClockAheadSeconds = status.ClockAheadSeconds
 	s.Gateways = status.Gateways
-	s.withoutPools = status.WithoutPools
 	if time.Since(status.LeadingSince) < time.Hour {
 		s.LastHour.Since = status.LeadingSince
 	}

@@ -21,9 +21,20 @@ func ReadHeadlines(ctx context.Context, in *factory.Installation, c *factory.API
 		return Headlines{}, err
 	}
 
+	cluster, err := c.ClusterStatus(ctx)
+	if err != nil {
+		return Headlines{}, err
+	}
+	found, err := reportedObjects(cluster, in.Namespace())
+	if err != nil {
+		return Headlines{}, err
+	}
+
 	var pools v1alpha1.ProxyPoolList
-	_ = c.Objects().List(ctx, &pools) // There may be no Kubernetes, and the user need not be allowed to read pools.
-	problems := textsOf(poolProblems(pools.Items, in.DisplayName))
+	if c.Objects().List(ctx, &pools) == nil { // There may be no Kubernetes, or no permission to read pools.
+		found.pools = pools.Items
+	}
+	problems := textsOf(poolProblems(found.pools, in.DisplayName))
 	budgets := visibleBudgets(ctx, c)
 	problems = append(problems, textsOf(budgetProblems(in, budgets...))...)
 	problems = append(problems, InputProblems(in)...)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
@@ -18,7 +17,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
-	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -57,54 +55,19 @@ func poolCells(in *factory.Installation, p v1alpha1.ProxyPool) []any {
 // ObjectProblems returns the pools, and what is wrong with providers and pools. It leaves out what the
 // user may not read. With onlyPool, it leaves out the other pools and the providers that only they use.
 func ObjectProblems(ctx context.Context, in *factory.Installation, onlyPool string) ([]v1alpha1.ProxyPool, []string) {
-	pools, problems, _ := objectProblems(ctx, in, nil, onlyPool)
-	return pools, textsOf(problems)
-}
-
-// readPools adds the problems of providers and pools, or notes why the pools cannot be read. It then
-// adds the rejected writes that those do not explain. used has the number of proxies by provider.
-func (s *Status) readPools(ctx context.Context, in *factory.Installation, used map[string]int) {
-	if s.installation.Kind == diagnosis.Remote && !s.withoutPools {
-		s.PoolsNotChecked = factory.ErrNoCluster.Error()
-	}
-	if s.installation.Kind != diagnosis.Kubernetes {
-		return
-	}
-
-	pools, problems, err := objectProblems(ctx, in, used, "")
-	if err != nil {
-		s.PoolsNotChecked = err.Error()
-	}
-
-	s.pools = pools
-	s.add(problems...)
-	s.add(unownedProxies(pools, in.DisplayName)...)
-	s.readRejections(ctx, in)
-}
-
-// objectProblems also takes the number of proxies by provider, and names the providers that are missing.
-// poolsErr is the error of the list of pools. The problems of providers are returned despite it.
-func objectProblems(
-	ctx context.Context, in *factory.Installation, used map[string]int, onlyPool string,
-) (_ []v1alpha1.ProxyPool, problems []attention.Item, poolsErr error) {
-	var providers v1alpha1.ProviderHealthList
-	var pools v1alpha1.ProxyPoolList
-	if err := in.Objects().List(ctx, &providers); err != nil && !apierrors.IsForbidden(err) {
-		return nil, itemsOf([]string{"the Kubernetes API failed: " + err.Error()}), nil
-	}
-
-	poolsErr = in.Objects().List(ctx, &pools)
+	var found clusterObjects
+	failure := found.readFromKubernetes(ctx, in)
 	if onlyPool != "" {
-		pools.Items = slices.DeleteFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return p.Name != onlyPool })
-		providers.Items = slices.DeleteFunc(providers.Items, func(h v1alpha1.ProviderHealth) bool {
-			return !slices.ContainsFunc(pools.Items, func(p v1alpha1.ProxyPool) bool {
-				return slices.Contains(objects.ProvidersOf(&p), h.Name)
-			})
-		})
+		found.keepOnly(onlyPool)
 	}
+	return found.pools, textsOf(append(failure, found.problems(in, nil)...))
+}
 
+// problems says what is wrong with the providers and the pools. It takes the number of proxies by
+// provider, and names the providers that are missing.
+func (o *clusterObjects) problems(in *factory.Installation, used map[string]int) (problems []attention.Item) {
 	said := map[string]bool{} // Every provider repeats an error that concerns the whole file.
-	for _, p := range providers.Items {
+	for _, p := range o.providers {
 		delete(used, p.Name)
 		for _, c := range p.Status.Conditions {
 			if c.Status == metav1.ConditionFalse && !said[c.Message] {
@@ -115,14 +78,13 @@ func objectProblems(
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(used)) {
-		if name != "" && len(providers.Items) > 0 {
+		if name != "" && len(o.providers) > 0 {
 			problems = append(problems, aboutProvider(name,
 				" is not in the providers file, but has "+output.Counted(used[name], "proxy", "proxies")+
 					"; add it again, or their instances cannot be deleted"))
 		}
 	}
-	return pools.Items, slices.Concat(problems,
-		poolProblems(pools.Items, in.DisplayName), providerWarnings(providers.Items)), poolsErr
+	return slices.Concat(problems, poolProblems(o.pools, in.DisplayName), providerWarnings(o.providers))
 }
 
 // aboutProvider returns the item whose text is the provider's name followed by rest.

@@ -17,9 +17,6 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, s.gatewayLine())
 	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n",
 		s.Available, s.Proxies, s.Leases, s.Cooldowns)
-	if s.PoolsNotChecked != "" {
-		fmt.Fprintf(w, "Pools       not checked: %s\n", output.Printable(s.PoolsNotChecked, ""))
-	}
 
 	requests := fmt.Sprintf("%s (%d failed)", output.Counted(int(h.Connections), "request", "requests"), h.Failures)
 	if h.Refused > 0 {
@@ -56,7 +53,12 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	if line := diagnosis.NeverServed(s.Findings); line != "" {
 		fmt.Fprintln(w, "\n"+output.Printable(line, "")+".")
 	}
-	if lines := diagnosis.Proxies(s.ProxyFindings, in.Shorten); len(lines) > 0 {
+
+	lines := diagnosis.Proxies(s.ProxyFindings, in.Shorten)
+	if s.unhealthyNote != "" {
+		lines = append(lines, s.unhealthyNote)
+	}
+	if len(lines) > 0 {
 		fmt.Fprintln(w, "\nProxies:")
 		for _, line := range lines {
 			fmt.Fprintln(w, "  "+output.Printable(line, ""))

@@ -49,8 +49,6 @@ type Status struct {
 	ExhaustedAccounts []ExhaustedAccount `json:"exhaustedAccounts"`
 	// CountryMismatches are no part of Problems.
 	CountryMismatches []CountryMismatch `json:"countryMismatches,omitempty"`
-	// PoolsNotChecked says why the pools could not be read. It is no part of Problems.
-	PoolsNotChecked string `json:"poolsNotChecked,omitempty"`
 	// ClockAheadSeconds is how far the operator's clock is ahead of the API server's, if they differ
 	// by more than 30 seconds. It is no part of Problems.
 	ClockAheadSeconds int64 `json:"clockAheadSeconds,omitempty"`
@@ -64,8 +62,9 @@ type Status struct {
 	Sites TroubledSites    `json:"-"`
 
 	pools        []v1alpha1.ProxyPool
-	withoutPools bool
 	installation diagnosis.Installation
+	// unhealthyNote describes unhealthy proxies that need no attention.
+	unhealthyNote string
 }
 
 func (s *Status) add(items ...attention.Item) { s.Items = append(s.Items, items...) }
@@ -108,6 +107,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 
 	s.add(receiverProblems(in)...)
 	health := fleetHealth{installation: in, lists: map[string]healthCount{}}
+	exits := newFixedExits()
 	withoutSecret := 0
 	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: in.Namespace(), PageSize: 1000}) {
@@ -118,6 +118,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		s.Proxies, s.Leases = s.Proxies+1, s.Leases+p.ActiveLeases
 		used[p.Provider]++
 		health.add(p)
+		exits.add(p)
 		s.compareCountries(&p)
 		if p.Exhausted != "" {
 			s.ExhaustedAccounts = append(s.ExhaustedAccounts, ExhaustedAccount{p.Namespace, p.Name, p.Exhausted})
@@ -130,6 +131,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 
 	s.Available = health.all.available
 	s.add(health.problems()...)
+	s.unhealthyNote = health.note()
 	s.add(health.cannotStart(ctx, c)...)
 	if withoutSecret > 0 {
 		text := output.Counted(withoutSecret, "proxy has", "proxies have") +
@@ -178,12 +180,21 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 
 	s.add(blockingProblems(in, s.withoutWrongRules(s.Findings))...)
 	s.add(s.Sites.Problems()...)
+	refused := bannedProxies(recent, cooldowns)
+	if err := exits.addAvoided(ctx, c.Client, s.Sites, refused); err != nil {
+		return nil, err
+	}
+
+	s.add(exits.problems(in, refused, s.Items)...)
 	s.installation = c.Advice()
 	if s.PacedSites, err = pacedSites(ctx, in, c, recent); err != nil {
 		return nil, err
 	}
 
-	s.readPools(ctx, in, used)
+	if err := s.readCluster(ctx, in, c, used); err != nil {
+		return nil, err
+	}
+
 	s.Budgets = visibleBudgets(ctx, c)
 	s.add(budgetProblems(in, s.Budgets...)...)
 	s.Problems = textsOf(s.Items)

@@ -49,6 +49,14 @@ func (c healthCount) with(p client.Proxy) healthCount {
 	return c
 }
 
+// isHalfDown reports whether failures have taken at least half of the set's capacity.
+func (c healthCount) isHalfDown() bool { return c.unhealthy > 0 && c.unhealthy >= c.available }
+
+// isCostlyToLose reports whether p is paid for while it serves nothing, or is a whole vendor.
+func isCostlyToLose(p client.Proxy) bool {
+	return p.Mode == string(v1alpha1.ModeManaged) || p.Price.PerHour != "" || p.Rotating != nil && p.Group == ""
+}
+
 // outage returns an item if failures have left no proxy of the set available. of is empty, or names
 // the set as in " of the list a".
 func (c healthCount) outage(of string) []attention.Item {
@@ -72,12 +80,17 @@ type fleetHealth struct {
 	installation *factory.Installation
 	all          healthCount
 	lists        map[string]healthCount
+	// costly counts the proxies for which isCostlyToLose holds.
+	costly healthCount
 	// unprovisioned has the first few proxies outside of pools that have no instance.
 	unprovisioned []kube.ObjectKey
 }
 
 func (h *fleetHealth) add(p client.Proxy) {
 	h.all = h.all.with(p)
+	if isCostlyToLose(p) {
+		h.costly = h.costly.with(p)
+	}
 	if source, listed := strings.CutPrefix(p.Group, string(fleet.GroupSource)+"/"); listed {
 		name := h.installation.DisplayName(p.Namespace, source)
 		h.lists[name] = h.lists[name].with(p)
@@ -87,8 +100,8 @@ func (h *fleetHealth) add(p client.Proxy) {
 	}
 }
 
-// problems gives each outage its own subject. Many lists always have a dead entry, whose open item
-// would otherwise hide every outage.
+// problems gives each outage its own subject, because the open item of the unhealthy proxies would
+// otherwise hide it.
 func (h *fleetHealth) problems() []attention.Item {
 	if h.all.unhealthy == 0 {
 		return h.notStarted()
@@ -100,7 +113,25 @@ func (h *fleetHealth) problems() []attention.Item {
 			outages = append(outages, list.outage(" of the list "+name)...)
 		}
 	}
-	return append(outages, h.someUnhealthy())
+	if h.needsAttention() {
+		outages = append(outages, h.someUnhealthy())
+	}
+	return outages
+}
+
+// needsAttention reports whether the unhealthy proxies cost pages or money, or soon will. Most lists
+// always have a few dead entries, which cost neither.
+func (h *fleetHealth) needsAttention() bool {
+	return h.all.isHalfDown() || h.costly.unhealthy > 0 ||
+		slices.ContainsFunc(slices.Collect(maps.Values(h.lists)), healthCount.isHalfDown)
+}
+
+// note describes the unhealthy proxies if they need no attention, and is empty otherwise.
+func (h *fleetHealth) note() string {
+	if h.all.unhealthy == 0 || h.needsAttention() {
+		return ""
+	}
+	return h.someUnhealthy().Text
 }
 
 // notStarted returns an item while every proxy that should serve is still starting. Cordoned
@@ -115,6 +146,9 @@ func (h *fleetHealth) notStarted() []attention.Item {
 
 func (h *fleetHealth) someUnhealthy() attention.Item {
 	example := &h.all.example
+	if h.costly.unhealthy > 0 {
+		example = &h.costly.example
+	}
 	text := output.Counted(h.all.unhealthy, "proxy is", "proxies are") + " unhealthy; "
 	if example.Failure == "" {
 		text += "epx doctor names the cause"

@@ -177,11 +177,11 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 	saved := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: b.UID}}
 	err = c.Manager.GetClient().Status().Patch(ctx, saved, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlapObject(saved), err)
+	rejection.Report(c.Events, v1alpha1.KindBudget, b, "writing the status", err)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the event of the other write causes another pass
 	}
 	if err != nil {
-		rejection.Report(c.Events, v1alpha1.KindBudget, b, fmt.Errorf("writing the status: %w", err))
 		return fmt.Errorf("%s/%s: %w", b.Namespace, b.Name, err)
 	}
 

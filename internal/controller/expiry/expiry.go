@@ -4,7 +4,6 @@ package expiry
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -64,11 +63,11 @@ func (s *Sweeper) sweep(ctx context.Context) {
 
 		// The preconditions spare a Proxy whose label has been removed since the cache saw it.
 		err := s.Client.Delete(ctx, &p, client.Preconditions{UID: &p.UID, ResourceVersion: &p.ResourceVersion})
+		rejection.Report(s.Events, "Proxy", &p, "deleting the Proxy at the end of its lifetime", err)
 		if log := s.Log.WithValues("proxy", client.ObjectKeyFromObject(&p)); err == nil {
 			log.Info("deleting a Proxy at the end of its lifetime")
 		} else if client.IgnoreNotFound(err) != nil {
 			log.Error(err, "could not delete a Proxy at the end of its lifetime")
-			rejection.Report(s.Events, "Proxy", &p, fmt.Errorf("deleting the Proxy at the end of its lifetime: %w", err))
 		}
 	}
 }

@@ -58,6 +58,20 @@ type kubernetes struct {
 	live, pools client.Reader
 }
 
+// Pools returns the cached ProxyPools, or nil while they are not watched. They must not be changed.
+// It does not block.
+func (r *Reconciler) Pools(ctx context.Context) []v1alpha1.ProxyPool {
+	r.mu.Lock()
+	k, isWatched := r.cluster.(*kubernetes)
+	r.mu.Unlock()
+
+	var list v1alpha1.ProxyPoolList
+	if !isWatched || k.pools.List(ctx, &list, client.UnsafeDisableDeepCopy) != nil {
+		return nil
+	}
+	return list.Items
+}
+
 func (k *kubernetes) pool(ctx context.Context, key types.NamespacedName, live bool) (*v1alpha1.ProxyPool, error) {
 	pool, reader := &v1alpha1.ProxyPool{}, k.pools
 	if live {

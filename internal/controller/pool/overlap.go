@@ -68,11 +68,10 @@ func (r *run) hasProvider(name string) bool {
 // setStatus writes the pool's status, and tells the Guard that this installation has done so.
 func (r *run) setStatus(ctx context.Context, status v1alpha1.ProxyPoolStatus) (*v1alpha1.ProxyPool, error) {
 	pool, err := r.cluster.setStatus(ctx, r.pool, status)
+	rejection.Report(r.Events, v1alpha1.KindProxyPool, r.pool, "writing the status", err)
 	if err != nil {
 		r.Overlap.Wrote(overlapObject(r.pool), err)
-		err = fmt.Errorf("writing the status: %w", err)
-		rejection.Report(r.Events, v1alpha1.KindProxyPool, r.pool, err)
-		return nil, err
+		return nil, fmt.Errorf("writing the status: %w", err)
 	}
 	r.Overlap.Wrote(overlapObject(pool), nil)
 	return pool, nil

@@ -199,13 +199,14 @@ func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
 // server runs with a garbage collector.
 func (r *run) deleteStrays(ctx context.Context) error {
 	for _, p := range r.strays {
+		write := fmt.Sprintf("deleting %s, a member of a deleted pool", p.Name)
 		err := r.cluster.delete(ctx, p)
+		rejection.Report(r.Events, "Proxy", p, write, err)
 		if err == nil {
 			continue
 		}
 
-		err = fmt.Errorf("deleting %s, a member of a deleted pool: %w", p.Name, err)
-		rejection.Report(r.Events, "Proxy", p, err)
+		err = fmt.Errorf("%s: %w", write, err)
 		if r.pool != nil && rejection.Message(err) != "" {
 			r.noteWrite(v1alpha1.PoolReasonMemberRejected, err)
 		}

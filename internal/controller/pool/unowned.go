@@ -73,10 +73,12 @@ func (r *run) includeInBackups(ctx context.Context) error {
 		next := p.DeepCopy()
 		delete(next.Labels, labelNoBackup)
 		delete(next.Annotations, annotationNoBackup)
-		if err := r.cluster.update(ctx, p, next); err != nil {
-			err = fmt.Errorf("removing the label %s from the former member %s: %w", labelNoBackup, p.Name, err)
-			rejection.Report(r.Events, "Proxy", p, err)
-			return err
+
+		write := fmt.Sprintf("removing the label %s from the former member %s", labelNoBackup, p.Name)
+		err := r.cluster.update(ctx, p, next)
+		rejection.Report(r.Events, "Proxy", p, write, err)
+		if err != nil {
+			return fmt.Errorf("%s: %w", write, err)
 		}
 	}
 	return nil

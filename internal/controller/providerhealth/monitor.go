@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	ctrl "sigs.k8s.io/controller-runtime"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
@@ -23,6 +25,8 @@ type Monitor struct {
 	answers chan answer
 	refresh chan struct{}
 	all     sync.WaitGroup // running checks
+	// shown is what Health returns.
+	shown atomic.Pointer[[]v1alpha1.ProviderHealth]
 
 	// Only the goroutine that runs Start uses the following fields.
 	entries map[string]*entry
@@ -68,6 +72,7 @@ func (m *Monitor) Start(ctx context.Context) error {
 	defer m.leave()
 
 	for m.begin(ctx); ; {
+		m.show()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -79,6 +84,32 @@ func (m *Monitor) Start(ctx context.Context) error {
 			m.settle(ctx, a)
 		}
 	}
+}
+
+// Health returns the state of each provider, sorted by name, also if its ProviderHealth cannot be
+// written. The result must not be changed. It does not block.
+func (m *Monitor) Health() []v1alpha1.ProviderHealth {
+	if shown := m.shown.Load(); shown != nil {
+		return *shown
+	}
+	return nil
+}
+
+// show updates the result of Health. It waits for the first check of every provider, because a
+// missing one would look as if it had been removed.
+func (m *Monitor) show() {
+	var all []v1alpha1.ProviderHealth
+	for _, h := range m.o.Providers.All() {
+		e := m.entries[h.Name]
+		if e == nil {
+			return
+		}
+
+		health := v1alpha1.ProviderHealth{Status: e.status(m.problem(h.Name), m.tooLate(), m.now())}
+		health.Name = h.Name
+		all = append(all, *health.DeepCopy())
+	}
+	m.shown.Store(&all)
 }
 
 func (m *Monitor) leave() {

@@ -104,6 +104,7 @@ func (m *Monitor) sweep(ctx context.Context, configured map[string]bool) {
 		}
 
 		err := m.remove(ctx, known)
+		rejection.Report(m.o.Events, "ProviderHealth", &known, "deleting the ProviderHealth of a removed provider", err)
 		switch {
 		case err == nil:
 			delete(m.objects.known, name)
@@ -111,8 +112,6 @@ func (m *Monitor) sweep(ctx context.Context, configured map[string]bool) {
 		case apierrors.IsConflict(err): // the object has changed, so the next round checks it again
 		default:
 			m.complain(ctx, "delete", err)
-			rejection.Report(m.o.Events, "ProviderHealth", &known,
-				fmt.Errorf("deleting the ProviderHealth of a removed provider: %w", err))
 		}
 	}
 }

@@ -2,7 +2,6 @@ package providerhealth
 
 import (
 	"context"
-	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -97,8 +96,9 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 	if due(e.stored.Status, status, m.o.ReportInterval) {
 		obj := e.stored.DeepCopy() // keeps the resourceVersion, so that a concurrent change causes a conflict
 		obj.Status = status
-		if err := m.o.Client.Status().Update(calls, obj); err != nil {
-			rejection.Report(m.o.Events, "ProviderHealth", obj, fmt.Errorf("writing the status: %w", err))
+		err := m.o.Client.Status().Update(calls, obj)
+		rejection.Report(m.o.Events, "ProviderHealth", obj, "writing the status", err)
+		if err != nil {
 			return false, err
 		}
 		e.stored = obj

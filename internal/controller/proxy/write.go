@@ -133,8 +133,8 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 		return struct{}{}, ps.r.Client.Status().Patch(ctx, ps.p, patch)
 	})
 	ps.r.Overlap.Wrote(overlapObject(ps.p), err)
-	if err != nil {
-		return ps.writeFailed("writing the status", err)
+	if err := ps.reportWrite("writing the status", err); err != nil {
+		return err
 	}
 
 	ps.r.memory.with(ps.key, func(e *proxyMemory) { e.written = ps.r.Clock.Now() })
@@ -182,8 +182,8 @@ func (ps *pass) patchMeta(ctx context.Context, what string, change func(*v1alpha
 	target := ps.base.DeepCopy()
 	change(target)
 	patch := client.MergeFromWithOptions(ps.base, client.MergeFromWithOptimisticLock{})
-	if err := ps.r.Client.Patch(ctx, target, patch); err != nil {
-		return ps.writeFailed(what, err)
+	if err := ps.reportWrite(what, ps.r.Client.Patch(ctx, target, patch)); err != nil {
+		return err
 	}
 
 	staged := ps.p.Status
@@ -192,11 +192,14 @@ func (ps *pass) patchMeta(ctx context.Context, what string, change func(*v1alpha
 	return nil
 }
 
-// writeFailed returns the error of a failed write, and emits an Event if the API server has rejected it.
-func (ps *pass) writeFailed(what string, err error) error {
-	err = fmt.Errorf("%s: %w", what, err)
-	rejection.Report(ps.r.Events, "Proxy", ps.p, message.Wrap(ps.secrets.Hide(err.Error()), err))
-	return err
+// reportWrite passes the result of a write to rejection.Report, and returns err with what was written.
+func (ps *pass) reportWrite(what string, err error) error {
+	if err == nil {
+		rejection.Report(ps.r.Events, "Proxy", ps.p, what, nil)
+		return nil
+	}
+	rejection.Report(ps.r.Events, "Proxy", ps.p, what, message.Wrap(ps.secrets.Hide(err.Error()), err))
+	return fmt.Errorf("%s: %w", what, err)
 }
 
 func (ps *pass) onlyMessagesDiffer() bool {

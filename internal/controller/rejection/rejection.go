@@ -30,11 +30,18 @@ func Message(err error) string {
 	return message.Clean(err.Error())
 }
 
-// Report records a Warning about o, an object of that kind, if err is a rejection. The text of err
-// should name the write. Call it after every retry: the recorder counts the repeats in one Event, and
-// keeps that from expiring. It does not block.
-func Report(recorder events.EventRecorder, kind string, o metav1.Object, err error) {
-	note := Message(err)
+// Report takes the result of a write to o, an object of that kind. write describes it, as in
+// "writing the status". If err is a rejection, Report records a Warning. Call it after every try:
+// the recorder counts the repeats in one Event, and a Recorder learns when the rejection has ended.
+// It does not block.
+func Report(recorder events.EventRecorder, kind string, o metav1.Object, write string, err error) {
+	var note string
+	if err != nil {
+		note = Message(fmt.Errorf("%s: %w", write, err))
+	}
+	if r, ok := recorder.(*Recorder); ok {
+		r.update(target{kind, o.GetNamespace(), o.GetName(), write}, note, err)
+	}
 	if note == "" {
 		return
 	}

@@ -257,11 +257,9 @@ func (c *Controller) writeStatus(ctx context.Context, r *record, status v1alpha1
 	s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: r.spec.Namespace, Name: r.spec.Name, UID: r.uid}}
 	err = c.Manager.GetClient().Status().Patch(ctx, s, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlap.ObjectOf(v1alpha1.KindSite, s, &s.Status), err)
+	rejection.Report(c.Events, v1alpha1.KindSite, s, "writing the status", err)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the event of the other write causes another pass
-	}
-	if err != nil {
-		rejection.Report(c.Events, v1alpha1.KindSite, s, fmt.Errorf("writing the status: %w", err))
 	}
 	return err
 }

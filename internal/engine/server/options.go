@@ -118,6 +118,8 @@ type Options struct {
 	// Unreadable returns the kinds of Kubernetes object that the operator cannot read. It can be
 	// nil, and must not block.
 	Unreadable func() []UnreadableKind
+	// Cluster is nil if the installation has no Kubernetes.
+	Cluster *Cluster
 	// WithoutPools says that the installation cannot have pools or providers, as with epx serve.
 	WithoutPools bool
 	// ClockLead returns how far the operator's clock is ahead of the Kubernetes API server's, or 0

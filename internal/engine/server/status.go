@@ -1,6 +1,7 @@
 package server
 
 import (
+	"encoding/json/jsontext"
 	"net/http"
 	"slices"
 	"time"
@@ -21,6 +22,10 @@ type statusView struct {
 	Waiting       []waitingView      `json:"waiting,omitempty"`
 	ProxyFindings []proxyFindingView `json:"proxyFindings,omitempty"`
 	SessionMoves  usage.SessionMoves `json:"sessionMoves,omitempty"`
+
+	Pools          []jsontext.Value `json:"pools,omitempty"`
+	Providers      []jsontext.Value `json:"providers,omitempty"`
+	RejectedWrites []RejectedWrite  `json:"rejectedWrites,omitempty"`
 }
 
 // UnreadableKind is a kind of object that the operator cannot read from the Kubernetes API server.
@@ -47,10 +52,13 @@ type leaseStoreView struct {
 	EvictionPolicy string    `json:"evictionPolicy,omitempty"`
 }
 
-func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
+func (s *trafficRoutes) getStatus(x *exchange, r *http.Request) {
 	view := statusView{LeadingSince: s.o.LeadingSince().UTC().Truncate(time.Second), Gateways: s.presence.view()}
 	view.CutOffSince = s.o.CutOffSince().UTC().Truncate(time.Second)
 	view.Unreadable = s.unreadableFor(&x.principal)
+	if s.o.Cluster != nil {
+		s.o.Cluster.describe(r.Context(), &x.principal, &view)
+	}
 	view.WithoutPools = s.o.WithoutPools
 	view.ClockAhead = int64(s.o.ClockLead() / time.Second)
 	if store := s.o.Ledger.Stats().Store; store != nil {

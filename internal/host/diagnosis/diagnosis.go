@@ -29,6 +29,8 @@ type Site struct {
 	ClientsLeave bool
 	// RejectsCA says that a client gets no page, because it does not trust the CA of inspection.
 	RejectsCA bool
+	// RefusesExits says that the site refuses or drops some exits, and not only for their rate.
+	RefusesExits bool
 	// Warnings are not a part of Behaviour.
 	Warnings []Warning
 	// Slowdown is nil unless turning learning off could speed the crawl up.
@@ -94,6 +96,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
 		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
 		RejectsCA:    d.concluded(gatewayapi.RejectsCA),
+		RefusesExits: d.concluded(gatewayapi.Bans, gatewayapi.Firewalls, gatewayapi.Testing, gatewayapi.Failing),
 		Warnings:     Warnings(row.Findings),
 		Slowdown:     d.slowdown(),
 		waits:        d.waits(),

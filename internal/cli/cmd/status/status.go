@@ -25,28 +25,28 @@ func New(f *factory.Factory) *cobra.Command {
 		Use:   "status",
 		Short: "Show capacity, traffic and what needs attention",
 		Long: `Show capacity, traffic and what needs attention. The console and --notify-url
-have the same list.
+have the same list. It has what costs pages or money, or soon will.
 
-A site needs attention if its crawl stands still, it blocks a whole pool or list,
-it seems to send an unknown block page, or a rule rejects all its responses. It
-also does if a request has waited ten seconds for anything but pacing, if clients
-time out in its queue or keep rejecting the CA, or if a fifth of its inspected
-requests in the last five to ten minutes, and at least ten, ended blocked.
+A site needs attention if its crawl stands still, it refuses at least half of a
+pool or list, it seems to send an unknown block page, or a rule rejects all its
+responses. It also does if a request has waited ten seconds for anything but
+pacing, if clients time out in its queue or keep rejecting the CA, or if a fifth
+of its inspected requests in the last five to ten minutes, and at least ten,
+ended blocked.
 
-The list also has unhealthy or unowned proxies, exhausted vendor accounts, and
-budgets that are 80% spent, miss traffic or name no principal with a token. It
-says when no uncordoned proxy has become healthy yet, all gateways are silent
-for 20 seconds, the operator cannot read from Kubernetes, or the disk is full.
-It names a failing lease store, file reload, list refresh or --notify-url, and
-a write of the operator that Kubernetes has rejected in the last 35 minutes.
+Unhealthy proxies need attention if they are at least half of a list or of all
+proxies, or if one is Managed, has an hourly price, or is a vendor.
 
-The rest needs no attention: paced sites, other conclusions about sites, hosts of
-a broad crawl that have served no page, unusual proxies, and settings of a Site
-that cannot apply without inspection.
+The list also has failing pools and providers, unowned proxies, exhausted vendor
+accounts, and budgets that are 80% spent, miss traffic or name no principal with
+a token. It says when no uncordoned proxy has become healthy yet, all gateways
+are silent for 20 seconds, the operator cannot read from Kubernetes, or the disk
+is full. It names a failing lease store, file reload, list refresh or
+--notify-url, and a write of the operator that Kubernetes is rejecting.
 
-Pools and providers are read from Kubernetes. With --api or EGRESS_API, also pass
---context or --kubeconfig. Otherwise a line says that the pools were not checked,
-and --check can pass although a pool is stalled.`,
+The rest needs no attention: a few dead entries of a list, paced sites, other
+conclusions about sites, hosts of a broad crawl that have served no page, unusual
+proxies, and settings of a Site that cannot apply without inspection.`,
 		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
