@@ -25,7 +25,7 @@ leaseStore:
   # `memory` loses them at every restart. `file` needs a volume and allows one replica. `valkey` needs an existing Valkey or Redis.
   type: memory
   file:
-    # Your own PersistentVolumeClaim. If empty, the chart creates one, and deletes it with the release.
+    # Your own PersistentVolumeClaim. If empty, the chart creates one, which is kept when the release is uninstalled.
     existingClaim: ""
     # The claim that the chart creates. Without a class, the cluster's default is used.
     size: 1Gi

@@ -61,16 +61,41 @@ func TestLeaseStore_MountsOnlyTheCAOfASecret(t *testing.T) {
 	}
 }
 
+// chartsClaim returns the name of the chart's claim, which is deleted when the test ends.
+func chartsClaim(t *testing.T, c client.Client) client.ObjectKey {
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "egress-proxies-leases"}}
+	t.Cleanup(func() {
+		ctx := context.WithoutCancel(t.Context())
+		must(t, client.IgnoreNotFound(c.Delete(ctx, claim)))
+		// No controller runs here that would remove the claim's finalizer.
+		must(t, client.IgnoreNotFound(c.Patch(ctx, claim, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"finalizers":null}}`)))))
+	})
+	return client.ObjectKeyFromObject(claim)
+}
+
+func TestLeaseStore_TheClaimSurvivesItsRelease(t *testing.T) {
+	c := newClient(t, config)
+	key, first := chartsClaim(t, c), &corev1.PersistentVolumeClaim{}
+	release(t, c, "--set", "leaseStore.type=file")
+	must(t, c.Get(t.Context(), key, first))
+
+	for _, args := range [][]string{
+		{"uninstall", name},
+		{"install", name, operatorChart, "--set", "leaseStore.type=file"},
+	} {
+		mustHelm(t, args...)
+		now := &corev1.PersistentVolumeClaim{}
+		if err := c.Get(t.Context(), key, now); err != nil || now.UID != first.UID || now.DeletionTimestamp != nil {
+			t.Fatalf("helm %s has deleted the claim: %v", args[0], err)
+		}
+	}
+}
+
 // The API server rejects the strategy Recreate if an update leaves rollingUpdate behind.
 func TestLeaseStore_AReleaseCanSwitchToTheFileAndBack(t *testing.T) {
 	c := newClient(t, config)
 	release(t, c)
-	// No controller runs here that would remove the claim's finalizer.
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "egress-proxies-leases"}}
-	t.Cleanup(func() {
-		ctx := context.WithoutCancel(t.Context())
-		must(t, client.IgnoreNotFound(c.Patch(ctx, claim, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"finalizers":null}}`)))))
-	})
+	chartsClaim(t, c)
 
 	for _, step := range []struct {
 		store    string
