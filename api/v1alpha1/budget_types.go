@@ -31,7 +31,7 @@ const (
 	BudgetReasonNoPrice   = "NoPrice"
 )
 
-// Reasons of the Durable condition of a Budget.
+// Reasons of the Durable condition of a Budget. It is True with BudgetReasonNoLeaseStore too, because the status then keeps the spending.
 const (
 	BudgetReasonStored           = "Stored"
 	BudgetReasonNoLeaseStore     = "NoLeaseStore"

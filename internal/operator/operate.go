@@ -270,17 +270,18 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		return nil, err
 	}
 
+	spending := &budgets.Controller{
+		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets,
+		Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
+		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
+	}
 	a.paced = sites.NewSignal()
 	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites,
 		Pace: &a.core.Pace, Paced: a.paced, Events: a.events, Clock: a.clock,
 		Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
 		AllowTenantTrust: a.o.inspection.allowTenantTrust,
-	}, &budgets.Controller{
-		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets,
-		Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
-		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
-	})
+	}, spending, spending.ExitWriter())
 	if err != nil {
 		return nil, err
 	}

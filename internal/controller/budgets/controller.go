@@ -1,5 +1,5 @@
 // Package budgets gives the operator's budget.Book the current Budgets, and writes what the Book
-// has counted to their status.
+// has counted to their status. If no store has a Budget's spending, the Book resumes from that status.
 package budgets
 
 import (
@@ -102,13 +102,15 @@ func (c *Controller) run(ctx context.Context, objects client.Reader, informer ca
 
 func (c *Controller) keepBook(ctx context.Context, objects client.Reader, changed <-chan struct{}) error {
 	for {
-		all, err := list(ctx, objects)
+		all, err := c.list(ctx, objects)
 		if err != nil {
 			return err
 		}
 
 		var specs []*budget.Spec
 		for i := range all {
+			// A standby does this too, so that it knows the spending before it gives any allowance.
+			budgetstatus.Resume(c.Book, &all[i], c.Clock.Now())
 			specs = append(specs, budgetstatus.SpecOf(&all[i]))
 		}
 		budgetstatus.Publish(c.Book, specs)
@@ -122,8 +124,8 @@ func (c *Controller) keepBook(ctx context.Context, objects client.Reader, change
 }
 
 // list returns all Budgets. They share memory with the cache and must not be changed.
-func list(ctx context.Context, objects client.Reader) ([]v1alpha1.Budget, error) {
+func (c *Controller) list(ctx context.Context, objects client.Reader) ([]v1alpha1.Budget, error) {
 	var all v1alpha1.BudgetList
-	err := objects.List(ctx, &all, client.UnsafeDisableDeepCopy)
+	err := objects.List(ctx, &all, client.InNamespace(c.Namespace), client.UnsafeDisableDeepCopy)
 	return all.Items, err
 }

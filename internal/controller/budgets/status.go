@@ -25,7 +25,7 @@ const (
 	// pollInterval is how often the Book is read while there are Budgets.
 	pollInterval = time.Second
 	// Amounts alone are written after amountInterval, or after timePerBudget for each Budget if
-	// that is longer.
+	// that is longer. Without a store, a crash forgets that much, as the docs state.
 	amountInterval, timePerBudget = 5 * time.Second, 200 * time.Millisecond
 	// retryDelay follows a pass that could not write every status.
 	retryDelay = 10 * time.Second
@@ -65,7 +65,7 @@ func (c *Controller) follow(ctx context.Context, objects client.Reader, changed 
 	var known map[revision]budgetstatus.Coverage
 	var amountsWritten time.Time
 	for {
-		all, err := list(ctx, objects)
+		all, err := c.list(ctx, objects)
 		if err != nil || len(all) == 0 {
 			return err
 		}
@@ -145,6 +145,7 @@ func (c *Controller) writeStatuses(
 			AmountsDue: amountsDue,
 			Now:        c.Clock.Now(),
 		}
+		budgetstatus.Resume(c.Book, b, f.Now) // keepBook may not have seen the last leader's last write yet.
 		if account, loaded := c.Book.Status(f.Spec, f.Now); loaded {
 			f.Account = &account
 		}
@@ -181,6 +182,8 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the event of the other write causes another pass
 	}
+
+	c.Book.StatusWritten(string(b.UID)) // A write that has timed out may have taken effect too.
 	if err != nil {
 		return fmt.Errorf("%s/%s: %w", b.Namespace, b.Name, err)
 	}

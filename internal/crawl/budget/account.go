@@ -43,6 +43,9 @@ type account struct {
 	LeftMonths []tally `json:"leftMonths,omitempty"`
 	// run is the spending of the period Run.
 	run tally
+	// ignoresStatus says that the Budget's status has nothing to add, because the account comes from
+	// the store or has been written to that status.
+	ignoresStatus bool
 }
 
 // tally is what has been spent in the period that began at Start.

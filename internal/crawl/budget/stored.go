@@ -27,8 +27,9 @@ func (b *Book) Restore(entries []store.Entry) {
 		var stored account
 		if id, own := strings.CutPrefix(e.Key, keyPrefix); own &&
 			json.Unmarshal(e.Value, &stored) == nil && stored.plausible() {
-			// The stored spending replaces the cost of the few health probes that were counted
-			// before it was loaded.
+			// The stored spending replaces that of the status, and the cost of the few health probes
+			// that were counted before it was loaded.
+			stored.ignoresStatus = true
 			*b.accountLocked(id) = stored
 		}
 	}

@@ -112,8 +112,9 @@ func durable(f Facts) metav1.Condition {
 	const remedy = "; restore the store of --lease-store, whose error is in the operator's log"
 	switch {
 	case f.Storage == keeper.NoStore:
+		c.Status = metav1.ConditionTrue
 		c.Reason = v1alpha1.BudgetReasonNoLeaseStore
-		c.Message = "a restart of the operator would refill the Budget; set --lease-store to a file or to Valkey"
+		c.Message = "what has been spent survives a restart of the operator, which resumes from this status"
 	case f.Account == nil:
 		c.Message = "what has been spent cannot be loaded, so gateways stop the traffic that the Budget covers once their reserves end" + remedy
 	case f.Storage == keeper.Unavailable:
