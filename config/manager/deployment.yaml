@@ -42,6 +42,7 @@ spec:
         - --require-auth
         - --pod-name=$(POD_NAME)
         - --pod-namespace=$(POD_NAMESPACE)
+        - --discovery-bind-address=:8090
         env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -133,7 +133,20 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 	o.gatewayToken, _ = env("GATEWAY_TOKEN")
 	o.previousToken, _ = env("GATEWAY_TOKEN_PREVIOUS")
 	o.leaseStore.password, _ = env("LEASE_STORE_PASSWORD")
+	if o.discoveryToken == "" && o.tokenFile == "" && !isStated(f, "discovery-bind-address") {
+		o.discoveryAddress = openAPIAddress
+	}
 	return o, o.validate()
+}
+
+// openAPIAddress is the default address of an API without a token, which grants leases to anybody
+// who can reach it.
+const openAPIAddress = "127.0.0.1:8090"
+
+// isStated reports whether the command line or the environment has set the flag.
+func isStated(f *flag.FlagSet, name string) (stated bool) {
+	f.Visit(func(fl *flag.Flag) { stated = stated || fl.Name == name })
+	return stated
 }
 
 // ParseFlags returns the options for a command line and ignores the environment.

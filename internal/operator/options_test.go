@@ -218,3 +218,26 @@ func TestStart_SaysWhatToDoWithoutAProvidersFileOrACluster(t *testing.T) {
 		t.Errorf("without a cluster: %v", err)
 	}
 }
+
+func TestAPIAddress_IsLoopbackOnlyWithoutATokenAndAnAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		args []string
+		env  map[string]string
+		want string
+	}{
+		"no token":          {want: "127.0.0.1:8090"},
+		"an empty token":    {env: map[string]string{"DISCOVERY_TOKEN": ""}, want: "127.0.0.1:8090"},
+		"a token":           {env: map[string]string{"DISCOVERY_TOKEN": "secret"}, want: ":8090"},
+		"a token file":      {args: []string{"--token-file=tokens.yaml"}, want: ":8090"},
+		"a stated flag":     {args: []string{"--discovery-bind-address=:8090"}, want: ":8090"},
+		"a stated variable": {env: map[string]string{"EPX_DISCOVERY_BIND_ADDRESS": ":8090"}, want: ":8090"},
+	} {
+		o, err := parse(c.args, func(key string) (string, bool) { value, ok := c.env[key]; return value, ok }, io.Discard)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if o.discoveryAddress != c.want {
+			t.Errorf("%s: the address is %s, want %s", name, o.discoveryAddress, c.want)
+		}
+	}
+}

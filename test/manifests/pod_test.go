@@ -64,7 +64,7 @@ func TestThePodIsConfined(t *testing.T) {
 }
 
 // TestPortsAndPathsAreTheFlagsDefaults checks that the Pod's ports and paths match the defaults of
-// the flags, because the arguments do not set them.
+// the flags, because the arguments set only the API's address.
 func TestPortsAndPathsAreTheFlagsDefaults(t *testing.T) {
 	o := kustomize(t, "default")
 	c, flags := o.container(t), flagDefaults(t)
@@ -81,6 +81,9 @@ func TestPortsAndPathsAreTheFlagsDefaults(t *testing.T) {
 		if i < 0 || flags[flag] == nil || ":"+strconv.Itoa(int(c.Ports[i].ContainerPort)) != *flags[flag] {
 			t.Errorf("port %s: %+v", port, c.Ports)
 		}
+	}
+	if !slices.Contains(c.Args, "--discovery-bind-address="+*flags["--discovery-bind-address"]) {
+		t.Errorf("without a token, the API would listen only on the Pod's loopback: %q", c.Args)
 	}
 	for _, p := range []*corev1.Probe{c.LivenessProbe, c.ReadinessProbe} {
 		if p.HTTPGet.Port.String() != "probes" {

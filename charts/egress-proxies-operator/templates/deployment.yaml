@@ -99,6 +99,7 @@ spec:
         {{- end }}
         - --pod-name=$(POD_NAME)
         - --pod-namespace=$(POD_NAMESPACE)
+        - --discovery-bind-address=:8090
         {{- if ne $fullname "egress-proxies-operator" }}
         # Two releases have two leaders, and each its own instances.
         - --leader-election-id={{ $fullname }}
