@@ -106,19 +106,24 @@ token-secret: ## Generate the API's token, unless it exists.
 	@token() { head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n'; }; \
 	  token | kubectl create secret generic '$(or $(TOKEN_SECRET),egress-proxies-discovery)' --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
 
-# These are the two Secrets of the kustomize component inspection. The target needs openssl.
+# $(call certificate,SECRET,EXTENSION,EXTENSION[,KEY]) stores a self-signed certificate in a Secret,
+# unless that exists. KEY gets a second copy of the certificate. This needs openssl.
+certificate = namespace='$(or $(NAMESPACE),egress-proxies-system)'; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
+  found=$$(kubectl get secret $(1) --namespace="$$namespace" --ignore-not-found -o name); \
+  if [ -n "$$found" ]; then echo "$$found already exists"; exit; fi; \
+  openssl req -config /dev/null -x509 -days 3650 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$$dir/tls.key" -out "$$dir/tls.crt" \
+    -subj "/CN=$(1) $$(openssl rand -hex 6)" -addext subjectKeyIdentifier=hash -addext "$(2)" -addext "$(3)"; \
+  kubectl create secret generic $(1) --namespace="$$namespace" --type=kubernetes.io/tls --from-file="$$dir" $(if $(4),--from-file="$(4)=$$dir/tls.crt")
+
+# This is the Secret of the kustomize component gateway-api-tls, and of the chart's gateway.api.existingSecret.
+.PHONY: gateway-api-secret
+gateway-api-secret: ## Generate the API's certificate for gateways, unless it exists.
+	@$(call certificate,egress-proxies-gateway-api-tls,subjectAltName=DNS:egress-proxies-discovery.$$namespace.svc,extendedKeyUsage=serverAuth,ca.crt)
+
+# These are the two Secrets of the kustomize component inspection.
 .PHONY: inspection-secrets
-inspection-secrets: ## Generate the certificates for inspection, unless they exist.
-	@namespace='$(or $(NAMESPACE),egress-proxies-system)'; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
-	  generate() { \
-	    found=$$(kubectl get secret "$$1" --namespace="$$namespace" --ignore-not-found -o name); \
-	    if [ -n "$$found" ]; then echo "$$found already exists"; return; fi; \
-	    openssl req -config /dev/null -x509 -days 3650 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$$dir/tls.key" -out "$$dir/tls.crt" \
-	      -subj "/CN=$$1 $$(openssl rand -hex 6)" -addext subjectKeyIdentifier=hash -addext "$$2" -addext "$$3"; \
-	    kubectl create secret generic "$$1" --namespace="$$namespace" --type=kubernetes.io/tls --from-file="$$dir" $${4:+--from-file="$$4=$$dir/tls.crt"}; \
-	  }; \
-	  generate egress-proxies-inspection-ca basicConstraints=critical,CA:true,pathlen:1 keyUsage=critical,keyCertSign; \
-	  generate egress-proxies-gateway-api-tls "subjectAltName=DNS:egress-proxies-discovery.$$namespace.svc" extendedKeyUsage=serverAuth ca.crt
+inspection-secrets: gateway-api-secret ## Generate the certificates for inspection, unless they exist.
+	@$(call certificate,egress-proxies-inspection-ca,basicConstraints=critical$(comma)CA:true$(comma)pathlen:1,keyUsage=critical$(comma)keyCertSign)
 
 ##@ Images and releases
 

@@ -108,6 +108,10 @@ gateway:
   tls:
     existingSecret: ""
   api:
+    # The gateway reaches the API over HTTPS on port 8091 (8092 if that is taken), unless discovery.tls or gateway.api.url is set.
+    # Your own Secret with tls.crt, tls.key and ca.crt, for the name of the API's Service. If empty, the chart generates one once and keeps it.
+    # If you name both token Secrets and do not enable inspection, the chart generates none, and the gateway uses plain HTTP without yours.
+    existingSecret: ""
     # Where the gateway reaches the operator. Set this if the API's certificate does not cover the name of its Service.
     url: ""
     # The key in discovery.tls.existingSecret that holds the CA certificate. If empty, the gateway trusts the public CAs.
@@ -136,15 +140,14 @@ gateway:
   extraEnv: []
 
 # Lets the gateway inspect HTTPS for clients that ask for it (docs/guides/inspection.md). It requires gateway.enabled.
-# The chart generates each of the two Secrets once and keeps it. Provide both with Argo CD or `helm template`.
+# The chart generates the CA once and keeps it. With Argo CD or `helm template`, provide it and gateway.api.existingSecret.
 inspection:
   enabled: false
   ca:
     # Your own Secret with the CA's tls.crt and tls.key. It is reloaded when it changes.
     existingSecret: ""
-  # The gateway reaches the API over HTTPS on port 8091, unless discovery.tls or gateway.api.url is set.
   gatewayAPI:
-    # Your own Secret with tls.crt, tls.key and ca.crt, for the name of the API's Service.
+    # Used with inspection if gateway.api.existingSecret is empty.
     existingSecret: ""
   siteCA:
     # A ConfigMap with the key ca.crt, which verifies sites in addition to the public CAs.

@@ -53,9 +53,9 @@ leaseStore:
   type: valkey
   valkey: {url: 'valkeys://valkey:6379', password: {existingSecret: egress-proxies-valkey}, ca: {existingConfigMap: egress-proxies-valkey-ca}}
 `},
-	{"gateway", []string{"components/gateway"}, "gateway: {enabled: true}"},
+	{"gateway", []string{"components/gateway", "components/gateway-api-tls"}, "gateway: {enabled: true}"},
 	{
-		"gateway with monitoring", []string{"components/gateway", "components/monitoring"},
+		"gateway with monitoring", []string{"components/gateway", "components/gateway-api-tls", "components/monitoring"},
 		"gateway: {enabled: true}\nmonitoring: {podMonitor: {enabled: true}, rules: {enabled: true}}",
 	},
 	{
@@ -106,6 +106,7 @@ func TestTheChartIsTheKustomization(t *testing.T) {
 			delete(got, "Secret egress-proxies-discovery")
 			if slices.Contains(variant.components, "components/gateway") {
 				delete(got, "Secret "+gatewayName)
+				delete(got, "Secret "+gatewayAPISecret)
 				must(t, c.Create(t.Context(), byHelm.gatewayPod(t), client.DryRunAll))
 				// A component cannot omit its policies and its PodMonitor for the gateway.
 			} else {

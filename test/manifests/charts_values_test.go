@@ -63,7 +63,6 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 		"serviceAccount: {existingName: a, annotations: {b: c}}":                               "serviceAccount.annotations: the chart does not change the account",
 		"gateway: {enabled: true, extraEnv: [{name: GATEWAY_TOKEN, value: x}]}":                "gateway.extraEnv: the chart sets GATEWAY_TOKEN",
 		"inspection: {enabled: true}":                                                          "inspection.enabled: the gateway does the inspection",
-		inspecting + "discovery: {service: {port: 8091}}":                                      "discovery.service.port: 8091 is the API's HTTPS port",
 		"{inspection: {enabled: true}, gateway: {enabled: true, api: {url: 'http://a'}}}":      "gateway.api.url: inspection needs HTTPS",
 		"gateway: {service: {port: 0}}":                                                        "at '/gateway/service/port': minimum: got 0, want 1",
 		"podDisruptionBudget: {enabled: true, maxUnavailable: 2}":                              "podDisruptionBudget.maxUnavailable: 2, but there are 1 replicas",
@@ -255,7 +254,7 @@ podDisruptionBudget: {enabled: true}
 func TestNullIsRefusedOrMeansTheDefault(t *testing.T) {
 	// For these keys, null is the way to remove a default.
 	removable := regexp.MustCompile(`^(nodeSelector|(gateway\.)?resources\.requests|monitoring\.dashboard\.labels\.)`)
-	random := regexp.MustCompile(`(?m)^  token: .*$`)
+	random := regexp.MustCompile(`(?m)^  (token|tls\.crt|tls\.key|ca\.crt): .*$`)
 	parts := valuesFile(t, allParts)
 
 	render := func(path []string, value any) (out, output string, err error) {

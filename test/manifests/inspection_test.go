@@ -166,6 +166,7 @@ func TestInspection_GatewayTrustsThePortThatItUses(t *testing.T) {
 	}{
 		{kustomizeWith(t, gateway, https, inspection), ":8091", gatewayAPISecret},
 		{kustomizeWith(t, gateway, inspection, https), ":8090", "egress-proxies-discovery-tls"},
+		{kustomizeWith(t, gateway, "components/gateway-api-tls", inspection), ":8091", gatewayAPISecret},
 		{template(t, inspecting+"discovery: {tls: {existingSecret: mine}}"), ":8090", "mine"},
 	} {
 		url, volumes := c.gatewayArg(t, "--api"), c.gatewayPod(t).Spec.Volumes

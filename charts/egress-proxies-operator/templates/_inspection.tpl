@@ -7,13 +7,6 @@
 {{ ((.Values.inspection).ca).existingSecret | default (printf "%s-inspection-ca" (include "operator.prefix" .)) }}
 {{- end -}}
 
-{{- /* The Secret of the API's HTTPS port for gateways. It is empty if they need no such port. */ -}}
-{{- define "inspection.gatewayAPISecret" -}}
-{{- if and (include "inspection.enabled" .) (not .Values.discovery.tls.existingSecret) (not ((.Values.gateway).api).url) -}}
-{{ ((.Values.inspection).gatewayAPI).existingSecret | default (printf "%s-gateway-api-tls" (include "operator.prefix" .)) }}
-{{- end -}}
-{{- end -}}
-
 {{- define "inspection.checks" -}}
 {{- if include "inspection.enabled" . -}}
 {{- if not (include "gateway.enabled" .) -}}
@@ -21,9 +14,6 @@
 {{- end -}}
 {{- if and (hasPrefix "http:" (default "" .Values.gateway.api.url)) (not (get (default dict .Values.flags) "inspect-allow-http")) -}}
 {{- fail "gateway.api.url: inspection needs HTTPS between gateway and operator; use an https URL, remove this value, or set flags.inspect-allow-http" -}}
-{{- end -}}
-{{- if and (include "inspection.gatewayAPISecret" .) (eq (int .Values.discovery.service.port) 8091) -}}
-{{- fail "discovery.service.port: 8091 is the API's HTTPS port for gateways; choose another port" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -15,7 +15,7 @@
 {{- if include "inspection.enabled" . }}
 - {name: inspection-ca, path: /etc/inspection-ca, secret: {{ include "inspection.caSecret" . | quote }}, optional: false}
 {{- end }}
-{{- with include "inspection.gatewayAPISecret" . }}
+{{- with include "gateway.apiSecret" . }}
 - {name: gateway-api-tls, path: /etc/gateway-api-tls, secret: {{ . | quote }}, optional: false}
 {{- end }}
 {{- with .Values.discovery.namedTokens.existingSecret }}

@@ -121,7 +121,7 @@ spec:
         {{- if (default dict .Values.inspection).allowTenantTrust }}
         - --inspect-allow-tenant-trust
         {{- end }}
-        {{- if include "inspection.gatewayAPISecret" . }}
+        {{- if include "gateway.apiSecret" . }}
         - --gateway-api-bind-address=:8091
         - --gateway-api-cert-dir=/etc/gateway-api-tls
         {{- end }}
@@ -168,7 +168,7 @@ spec:
           containerPort: 8443
         - name: probes
           containerPort: 8081
-        {{- if include "inspection.gatewayAPISecret" . }}
+        {{- if include "gateway.apiSecret" . }}
         - name: gateway-api
           containerPort: 8091
         {{- end }}

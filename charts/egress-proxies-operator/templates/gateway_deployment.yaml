@@ -3,9 +3,9 @@
 {{- $apiTLS := .Values.discovery.tls.existingSecret -}}
 {{- $apiPort := int .Values.discovery.service.port -}}
 {{- $ca := and $apiTLS $gateway.api.caKey -}}
-{{- with include "inspection.gatewayAPISecret" . -}}
+{{- with include "gateway.apiSecret" . -}}
 {{- $apiTLS = . -}}
-{{- $apiPort = 8091 -}}
+{{- $apiPort = include "gateway.apiPort" $ | int -}}
 {{- $ca = "ca.crt" -}}
 {{- end -}}
 {{- $siteCA := and (include "inspection.enabled" .) ((.Values.inspection).siteCA).existingConfigMap -}}

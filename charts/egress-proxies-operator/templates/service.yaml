@@ -20,8 +20,8 @@ spec:
   - name: {{ .Values.discovery.tls.existingSecret | empty | ternary "http" "https" }}
     port: {{ .Values.discovery.service.port }}
     targetPort: discovery
-  {{- if include "inspection.gatewayAPISecret" . }}
+  {{- if include "gateway.apiSecret" . }}
   - name: https-gateway
-    port: 8091
+    port: {{ include "gateway.apiPort" . }}
     targetPort: gateway-api
   {{- end }}

@@ -44,7 +44,7 @@ spec:
         imagePullPolicy: IfNotPresent
         command: [/usr/local/bin/egress-gateway]
         args:
-        # The components discovery-tls and inspection replace the first argument.
+        # The components discovery-tls and gateway-api-tls replace the first argument.
         - --api=http://egress-proxies-discovery.$(POD_NAMESPACE).svc:8090
         - --metrics-listen=:9090
         - --drain-timeout=60s

@@ -1,5 +1,6 @@
 # Adds the gateway, one proxy URL in front of all proxies. Requires the Secret egress-proxies-gateway with the key `token`. Until it
 # exists, no new Pod of the gateway or the operator starts. List this component before discovery-tls, gateway-tls and inspection.
+# Add gateway-api-tls after it, or the gateway gets the proxies' passwords over plain HTTP. Kustomize cannot generate that certificate.
 #
 #   make token-secret TOKEN_SECRET=egress-proxies-gateway
 apiVersion: kustomize.config.k8s.io/v1alpha1

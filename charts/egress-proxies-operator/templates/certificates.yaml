@@ -3,8 +3,8 @@
 {{- if and (include "inspection.enabled" .) (not ((.Values.inspection).ca).existingSecret) -}}
 {{- $_ := set $hosts (include "inspection.caSecret" .) "" -}}
 {{- end -}}
-{{- if and (include "inspection.gatewayAPISecret" .) (not ((.Values.inspection).gatewayAPI).existingSecret) -}}
-{{- $_ := set $hosts (include "inspection.gatewayAPISecret" .) (printf "%s-discovery.%s.svc" (include "operator.prefix" .) .Release.Namespace) -}}
+{{- if and (include "gateway.apiSecret" .) (not (include "gateway.existingAPISecret" .)) -}}
+{{- $_ := set $hosts (include "gateway.apiSecret" .) (printf "%s-discovery.%s.svc" (include "operator.prefix" .) .Release.Namespace) -}}
 {{- end -}}
 {{- range $name, $host := $hosts }}
 {{- $there := lookup "v1" "Secret" $.Release.Namespace $name }}
