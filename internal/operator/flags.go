@@ -70,7 +70,8 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.BoolVar(&o.version, "version", false, "Print the version and exit.")
 
 	f = group("HTTP API")
-	f.StringVar(&o.discoveryAddress, "discovery-bind-address", ":8090", "The `address` of the discovery and lease API.")
+	f.StringVar(&o.discoveryAddress, "discovery-bind-address", ":8090",
+		"The `address` of the discovery and lease API. Without a token, the default is "+openAPIAddress+".")
 	f.StringVar(&o.discoveryCert, "discovery-tls-cert-file", "",
 		"Serve the API over HTTPS with the certificate chain in this `file`. It is reloaded when it changes.")
 	f.StringVar(&o.discoveryKey, "discovery-tls-key-file", "",
