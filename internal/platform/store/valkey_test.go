@@ -259,7 +259,7 @@ func TestValkey_AClusterThatAllowsMGETAcrossSlotsIsRejected(t *testing.T) {
 			return
 		}
 		defer client.Close()
-		go io.Copy(client, backend) //nolint:errcheck // It ends when the test closes the connection.
+		go io.Copy(client, backend)
 
 		command := make([]byte, 64<<10)
 		for n := 0; err == nil; n, err = client.Read(command) {
