@@ -40,7 +40,7 @@ func electionMutants() []mutant {
 		{rule: "R67", what: "a leader that is cut off leases capped proxies", file: "internal/engine/lease/journal.go",
 			from: "	case j.termOver:", to: "	case false:", pkg: leases, test: "TestCutOff_OnlyCappedProxiesAreWithheldAndTheStoreIsStillWritten"},
 		{rule: "R67", what: "a leader that is cut off takes the store from its successor", file: "internal/engine/lease/writer.go",
-			from: " || !w.o.InTerm() {", to: " {", pkg: leases, test: "TestCutOff_ALeaderDoesNotLoadTheStore"},
+			from: " && w.o.InTerm() {", to: " {", pkg: leases, test: "TestCutOff_ALeaderDoesNotLoadTheStore"},
 		{rule: "R67", what: "the ledger is not told of the term", file: "internal/engine/engine.go",
 			from: "	o.Lease.InTerm = o.InTerm\n", to: "", pkg: programs, test: withValkey},
 		{rule: "R67", what: "the ledger is not told that Valkey is shared", file: "internal/operator/leasestore.go",
