@@ -85,7 +85,7 @@ func TestEveryComponentIsInASample(t *testing.T) {
 		samples.Write(data)
 	}
 
-	if len(components) != 19 {
+	if len(components) != 20 {
 		t.Errorf("components: %v", components)
 	}
 	for _, c := range components {
