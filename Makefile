@@ -231,7 +231,7 @@ RACED = $(if $(CI)$(RACE),$(filter-out $(SEQUENTIAL),$(filter $(CONCURRENT),$(LO
 TESTED = $(eval TESTED := $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG)))$(TESTED)
 # These packages run long or mostly wait. Started last, they would leave the cores idle at the end
 # of a run.
-LONGEST := $(addprefix $(MODULE)/,test/client test/crash test/operator test/upgrade $(addprefix internal/,controller/proxy \
+LONGEST := $(addprefix $(MODULE)/,$(addprefix test/,client crash gitops manifests operator scale upgrade) $(addprefix internal/,controller/proxy \
   engine/server engine/server/tokenfile providers/kubernetes providers/kvm/dial telemetry/eventlimit telemetry/tracing/export))
 LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
 # $(call over,COMMAND,PACKAGES) expands to a quoted command for hack/test, or to nothing if PACKAGES
