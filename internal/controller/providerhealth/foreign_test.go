@@ -124,7 +124,9 @@ func TestAnEmptiedRegistryAtTheEndDeletesNothing(t *testing.T) {
 	x.start(ctx)
 	x.shows("cloud", "True TargetsReady 1/1")
 	x.writer.take()
+	x.set.mu.Lock()
 	x.set.onAll = func() { cancel(); clear(x.set.entries) }
+	x.set.mu.Unlock()
 	x.m.Refresh()
 	<-ctx.Done()
 	x.stop()
