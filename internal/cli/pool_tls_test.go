@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -77,4 +78,11 @@ func TestCreatePool_DryRunHasTheCurrentTemplateUnlessThePoolHasTheFirst(t *testi
 		{"create pool de --tls" + dryRun, 0, `PROXY_TLS_CERT`},
 		{"create pool fr" + dryRun, 0, `PROXY_TLS_CERT`},
 	})
+}
+
+func TestCreatePool_DryRunWithoutAClusterSaysThatItsVMsLackTLS(t *testing.T) {
+	_, _, stderr := offline(t, "", strings.Fields("create pool de --provider hetzner --cloud-init default --dry-run")...)
+	if !strings.Contains(stderr, "without --tls") {
+		t.Errorf("the notes are %q", stderr)
+	}
 }

@@ -37,7 +37,7 @@ func (o *CreateOptions) encrypt(ctx context.Context, spec *v1alpha1.ProxyTemplat
 	if o.dryRun && unsupported == nil {
 		o.keepStoredTLS(ctx, spec)
 	}
-	if spec.TLS == nil && providerType.Cloud != nil {
+	if spec.TLS == nil && (providerType.Cloud != nil || providerType.Name == "" && spec.CloudInit != nil) {
 		fmt.Fprintln(o.Notes,
 			"Warning: without --tls, the proxies' password and the names of the sites cross the network unencrypted.")
 	}
