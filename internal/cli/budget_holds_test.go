@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -191,15 +193,25 @@ func (r *costRig) refuses(t *testing.T, want string, flags ...[]string) {
 	expect(t, r.start(t, append(flags, []string{"--detach"})...), exit.Invalid, want, "--force")
 }
 
+// hasCommitted reports whether a restart would find text in the usage store. Searching the file would
+// also find a write that a kill can still undo. It loads a copy, because epx serve has the file's lock.
+func (r *costRig) hasCommitted(t *testing.T, text string) (found bool) {
+	data, _ := os.ReadFile(filepath.Join(r.dir, "data", "leases.db.usage"))
+	copied := file.New(writeFile(t, r.dir, "copy.db", string(data)))
+	defer copied.Close()
+
+	loaded, err := copied.Load(t.Context(), func(entries []store.Entry) {
+		found = found || slices.ContainsFunc(entries, func(e store.Entry) bool { return strings.Contains(string(e.Value), text) })
+	})
+	return found && err == nil && loaded.SetAside == ""
+}
+
 func TestServe_RefusesAStartThatDropsABudgetOrItsPrice(t *testing.T) {
 	r := newCostRig(t)
 	crawl := func() { expect(t, r.epx(t.Context(), "run", "--inspect", "--", "sh", "-c", fetchPages(8)), 0) }
 	kill := r.serveUntilKilled(t, r.price, r.budget)
 	crawl()
-	eventually.True(t, "the spending being saved", func() bool {
-		data, _ := os.ReadFile(filepath.Join(r.dir, "data", "leases.db.usage"))
-		return strings.Contains(string(data), `"cost":"5"`)
-	})
+	eventually.True(t, "the spending being saved", func() bool { return r.hasCommitted(t, `"cost":"5"`) })
 	kill()
 
 	r.refuses(t, "add --price-per-request 1", r.budget)
@@ -230,6 +242,7 @@ func TestServe_RefusesACostBudgetThatLimitsNothingAndKeepsThePriceOfAStoredOne(t
 	r := newCostRig(t)
 	command := func(line string) *exec.Cmd { return r.epx(t.Context(), strings.Fields(line)...) }
 	hourly := []string{"--price-per-hour=0.5"}
+	r.refuses(t, "add --price-per-gb or --price-per-request", hourly, r.budget)
 	kill := r.serveUntilKilled(t, hourly)
 	expect(t, command("create budget all --limit 20/day"), exit.Invalid, "--price-per-gb")
 	kill()

@@ -15,7 +15,8 @@ import (
 // ErrDropsBudget is in the error of a start of epx serve that would lift a limit of the last one.
 var ErrDropsBudget = errors.New("this start would lift a limit of the last one")
 
-// checkRestart refuses inputs that lack a flag on which a Budget of the last start depends.
+// checkRestart refuses inputs that lack a flag on which a Budget of the last start depends, and a new
+// Budget of a file that would limit nothing.
 func (d Dir) checkRestart(inputs *embedded.Inputs) error {
 	last, err := d.Loaded()
 	if err != nil {
@@ -25,7 +26,22 @@ func (d Dir) checkRestart(inputs *embedded.Inputs) error {
 	if lacks := slices.Concat(last.lostBudgets(inputs), last.lostPrices(inputs)); len(lacks) > 0 {
 		return fmt.Errorf("%w:\n  %s", ErrDropsBudget, strings.Join(lacks, "\n  "))
 	}
+
+	for _, b := range inputs.Objects.Budgets {
+		origin := embedded.Origin{Kind: v1alpha1.KindBudget, Namespace: b.Namespace, Name: b.Name}
+		if isInAFile(inputs, origin) && !slices.ContainsFunc(last.Objects, origin.SameObject) {
+			if err := inputs.CheckPrice(b); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
+}
+
+func isInAFile(inputs *embedded.Inputs, object embedded.Origin) bool {
+	return slices.ContainsFunc(inputs.Objects.Origins, func(o embedded.Origin) bool {
+		return o.SameObject(object) && o.File != ""
+	})
 }
 
 // lostBudgets names the flags without which a Budget of l is missing, or is left behind in another
@@ -36,14 +52,11 @@ func (l Loaded) lostBudgets(inputs *embedded.Inputs) (lacks []string) {
 			continue
 		}
 
-		isInAFile := slices.ContainsFunc(inputs.Objects.Origins, func(o embedded.Origin) bool {
-			return o.SameObject(before) && o.File != ""
-		})
 		switch {
 		case before.Namespace == l.Namespace && inputs.Namespace != l.Namespace:
 			lacks = append(lacks, fmt.Sprintf("the budget %s has counted in the namespace %s; add --namespace %[2]s",
 				before.Name, l.Namespace))
-		case before.File != "" && !isInAFile && !isGiven(inputs.Sources, before.File):
+		case before.File != "" && !isInAFile(inputs, before) && !isGiven(inputs.Sources, before.File):
 			lacks = append(lacks, fmt.Sprintf("the budget %s is missing; add -f %s", before.Name, before.File))
 		}
 	}

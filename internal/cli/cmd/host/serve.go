@@ -67,7 +67,7 @@ download, changes nothing, and epx status reports it.`,
 	flags.BoolVar(&o.settings.Demo, "demo", false,
 		"give a new data directory a site to crawl, mock vendors and a list of loopback proxies")
 	flags.BoolVar(&o.settings.Force, "force", false,
-		"start even without a Budget of the last start, or without the price that it counts by")
+		"start even without a Budget of the last start, or without the price that a Budget counts by")
 	o.register(cmd)
 	return cmd
 }
@@ -120,6 +120,9 @@ func (o *ServeOptions) serve(ctx context.Context, dir standalone.Dir, settings s
 	})
 	if errors.Is(err, standalone.ErrDropsBudget) {
 		return exit.Usagef("%w\nAdd --save to keep the flags for later starts. To lift the limit, add --force.", err)
+	}
+	if errors.Is(err, embedded.ErrLimitsNothing) {
+		return exit.Usagef("%w.\nTo start anyway, add --force.", err)
 	}
 	return err
 }

@@ -4,17 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // budgetPoll is short, because a crawler uses up its URLs on the gateway's refusals until it is stopped.
@@ -29,27 +25,11 @@ func (o *Options) checkRateFlags() error {
 	return nil
 }
 
-// checkPrices rejects a Budget of a file that limits a cost, but covers only free traffic. A limit
-// of 0 stops that too.
 func checkPrices(read *embedded.Inputs) error {
 	for _, b := range read.Objects.Budgets {
-		if cost, _ := money.Parse(string(b.Spec.MaxCost)); cost == 0 {
-			continue
+		if err := read.CheckPrice(b); err != nil {
+			return exit.Usagef("%w", err)
 		}
-
-		ofList, ofFiles := read.CoveredBy(b)
-		covered := slices.Concat(ofList, ofFiles)
-		isMetered := func(p *v1alpha1.Proxy) bool { return pricing.IsMetered(p.Spec.Price) }
-		if len(covered) == 0 || slices.ContainsFunc(covered, isMetered) {
-			continue
-		}
-
-		remedy := "add --price-per-gb or --price-per-request"
-		if len(ofList) == 0 {
-			remedy = "set spec.price.perGB or spec.price.perRequest in the Proxy " + ofFiles[0].Name
-		}
-		return exit.Usagef("the budget %s would limit nothing, because it is a cost, and none of its proxies has a price for traffic; "+
-			"%s, or limit the volume with spec.maxBytes", b.Name, remedy)
 	}
 	return nil
 }
