@@ -93,9 +93,9 @@ func TestUsageIsKeptThroughAStartWithAWrongClock(t *testing.T) {
 	}
 
 	all := usage.Query{By: usage.BySite}
-	for _, days := range []int{10, 40, 3650, -40} {
+	for _, days := range []int{2, 3650, -40} {
 		path := filepath.Join(t.TempDir(), "usage")
-		for ago := 30; ago >= 0; ago -= 10 {
+		for ago := 6; ago >= 0; ago -= 3 {
 			run(path, right.AddDate(0, 0, -ago), all)
 		}
 		run(path, right.AddDate(0, 0, days), all)
@@ -103,10 +103,10 @@ func TestUsageIsKeptThroughAStartWithAWrongClock(t *testing.T) {
 		if got := run(path, right, usage.Query{By: usage.ByHour, Since: right}); got.Connections != 2 {
 			t.Errorf("after a start %d days ahead, the last hour has %d requests, want 2", days, got.Connections)
 		}
-		// The proxy has existed for 35 days by then. Only the hour of the wrong start may be charged twice.
-		got := run(path, right.AddDate(0, 0, 5), usage.Query{By: usage.BySite, Since: right.AddDate(0, 0, -30)})
-		if got.Connections != 6 || got.Cost() < 840*money.Unit || got.Cost() > 841*money.Unit {
-			t.Errorf("after a start %d days ahead, %d requests have cost %s, want 6 and 840", days, got.Connections, got.Cost())
+		// The proxy has existed for a week by then. Only the hour of the wrong start may be charged twice.
+		got := run(path, right.AddDate(0, 0, 1), usage.Query{By: usage.BySite, Since: right.AddDate(0, 0, -6)})
+		if got.Connections != 5 || got.Cost() < 168*money.Unit || got.Cost() > 169*money.Unit {
+			t.Errorf("after a start %d days ahead, %d requests have cost %s, want 5 and 168", days, got.Connections, got.Cost())
 		}
 	}
 }

@@ -90,9 +90,10 @@ func TestArchive_KeepsHoursForTwoDaysAndDaysFor35(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	for hour := range (40*4 + 1) * 6 {
-		r.AddProbe(member("own", 0), money.Traffic{Bytes: 1})
 		if hour%6 == 0 {
 			r.Add("a", "shop.example", own, requests(1))
+		} else if hour > 38*24 { // Only hours with traffic count towards the two days.
+			r.AddProbe(member("own", 0), money.Traffic{Bytes: 1})
 		}
 		r.clock.Step(time.Hour)
 		r.save(false)
