@@ -34,32 +34,28 @@ func TestStatus_ChecksCurrentRejectionsAndPoolsThroughTheAPI(t *testing.T) {
 	}
 	named := metav1.ObjectMeta{Namespace: "default", Name: "eu"}
 
-	t.Run("a rejected write that is cured", func(t *testing.T) {
-		u := u.in(t)
-		allow := admissionpolicy.Deny(t, cluster, "default", registrationv1.Update, "proxies/status")
-		proxy := &v1alpha1.Proxy{ObjectMeta: named, Spec: v1alpha1.ProxySpec{Provider: "local"}}
-		proxy.Spec.HealthCheck = &v1alpha1.HealthCheck{URL: u.origin}
-		if err := cluster.Create(t.Context(), proxy); err != nil {
-			t.Fatal(err)
-		}
-		u.awaitText(true, admissionpolicy.Message, "status")
-		u.expect(1, admissionpolicy.Message, "status", "--check")
+	// Check a rejected write that is cured.
+	allow := admissionpolicy.Deny(t, cluster, "default", registrationv1.Update, "proxies/status")
+	proxy := &v1alpha1.Proxy{ObjectMeta: named, Spec: v1alpha1.ProxySpec{Provider: "local"}}
+	proxy.Spec.HealthCheck = &v1alpha1.HealthCheck{URL: u.origin}
+	if err := cluster.Create(t.Context(), proxy); err != nil {
+		t.Fatal(err)
+	}
+	u.awaitText(true, admissionpolicy.Message, "status")
+	u.expect(1, admissionpolicy.Message, "status", "--check")
 
-		allow()
-		u.awaitText(false, admissionpolicy.Message, "status")
-	})
+	allow()
+	u.awaitText(false, admissionpolicy.Message, "status")
 
-	t.Run("a failing pool", func(t *testing.T) {
-		pool := &v1alpha1.ProxyPool{ObjectMeta: named}
-		pool.Spec.Replicas = new(int32(1))
-		pool.Spec.Template.Spec.Provider = "mistyped"
-		pool.Spec.Template.Spec.HealthCheck = &v1alpha1.HealthCheck{URL: u.origin}
-		if err := cluster.Create(t.Context(), pool); err != nil {
-			t.Fatal(err)
-		}
+	// Check a failing pool.
+	pool := &v1alpha1.ProxyPool{ObjectMeta: named}
+	pool.Spec.Replicas = new(int32(1))
+	pool.Spec.Template.Spec.Provider = "mistyped"
+	pool.Spec.Template.Spec.HealthCheck = &v1alpha1.HealthCheck{URL: u.origin}
+	if err := cluster.Create(t.Context(), pool); err != nil {
+		t.Fatal(err)
+	}
 
-		remote := remote.in(t)
-		remote.awaitText(true, "  pool eu: ", "status")
-		remote.expect(1, "provider mistyped is not in the providers file", "status", "--check")
-	})
+	remote.awaitText(true, "  pool eu: ", "status")
+	remote.expect(1, "provider mistyped is not in the providers file", "status", "--check")
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -37,12 +36,6 @@ func serveStalledPool(t *testing.T, writes ...server.RejectedWrite) {
 			RejectedWrites: func() []server.RejectedWrite { return writes },
 		}
 	})
-}
-
-func (v views) run(line string) (out string, code int) {
-	var printed strings.Builder
-	code = execute(v.Context(), v.factory(line, &printed))
-	return printed.String(), code
 }
 
 func TestStatus_ChecksPoolsWithoutAccessToKubernetes(t *testing.T) {
