@@ -30,8 +30,7 @@ func vendorBudget(u *user) {
 	first := u.budget("paid")
 
 	// A forgotten flag lifts no limit.
-	u.expect(2, "--price-per-gb is required", create...)
-	u.expect(0, "The budget of 20/day stays", priced...)
+	u.expect(0, "The budget of 20/day stays", create...)
 
 	u.expect(0, "all of 0k is spent", "create", "budget", "paid", "--limit", "0k/month")
 	if b := u.budget("paid"); b.UID != first.UID || b.Spec.Selector["source"] != "paid" || b.Spec.MaxCost != "" {

@@ -133,17 +133,17 @@ func TestCreateVendor_PrintsItsBudgetFirst(t *testing.T) {
 
 func TestCosts_BadInputNamesTheFlag(t *testing.T) {
 	for args, want := range map[string]string{
-		"create pool own --tier 10":                                 `"--tier" flag: must be a number from 0 to 9`,
-		"create pool own --price-per-hour 0,5":                      `"--price-per-hour" flag: must be a decimal number`,
-		"import --source acme --price-per-gb $4":                    `"--price-per-gb" flag: must be a decimal number`,
-		"import --source acme --price-per-gb 1000000000":            `"--price-per-gb" flag: must have at most nine digits`,
-		"create site shop.example --max-tier -1":                    `"--max-tier" flag: must be a number from 0 to 9`,
-		"create vendor acme --endpoint 127.0.0.1:1 --budget 20":     `"--budget" flag: must end with /day or /month`,
-		"create vendor acme --endpoint 127.0.0.1:1 --budget 20/day": "--budget 20/day is a cost, so it needs --price-per-gb",
-		"create budget acme":                                        `"limit" not set`,
-		"create budget acme --limit 5X/day":                         `"--limit" flag: must begin with a cost`,
-		"create budget Acme --limit 5/day":                          "NAME must be",
-		"create budget acme --limit 5/day --principal=":             "--principal is empty",
+		"create pool own --tier 10":                                    `"--tier" flag: must be a number from 0 to 9`,
+		"create pool own --price-per-hour 0,5":                         `"--price-per-hour" flag: must be a decimal number`,
+		"import --source acme --price-per-gb $4":                       `"--price-per-gb" flag: must be a decimal number`,
+		"import --source acme --price-per-gb 1000000000":               `"--price-per-gb" flag: must have at most nine digits`,
+		"create site shop.example --max-tier -1":                       `"--max-tier" flag: must be a number from 0 to 9`,
+		"create vendor acme --endpoint 127.0.0.1:1 --budget 20":        `"--budget" flag: must end with /day or /month`,
+		"create vendor v --endpoint v.test:1 --budget 2/day --dry-run": "--budget 2/day is a cost, so it needs --price-per-gb",
+		"create budget acme":                                           `"limit" not set`,
+		"create budget acme --limit 5X/day":                            `"--limit" flag: must begin with a cost`,
+		"create budget Acme --limit 5/day":                             "NAME must be",
+		"create budget acme --limit 5/day --principal=":                "--principal is empty",
 	} {
 		if code, stdout, stderr := offline(t, "", strings.Fields(args)...); code != exit.Invalid ||
 			stdout != "" || !strings.Contains(stderr, want) {

@@ -2,10 +2,12 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
 
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -248,5 +250,31 @@ func TestCreateVendor_AcceptsWhatThePresetsVendorAllows(t *testing.T) {
 	if code == exit.Invalid || !strings.Contains(stderr, `Warning: the credentials have the parameter "cc-"`) ||
 		strings.Contains(stderr, "zzz") {
 		t.Errorf("a fixed country: exit code %d and %q", code, stderr)
+	}
+}
+
+func TestCreateVendor_KeepsTheTierAndPricesThatAreNotGiven(t *testing.T) {
+	c := fakeCluster(t)
+	for _, s := range []struct{ flags, want string }{
+		{"", `0 null`},
+		{"--price-per-gb 4", `1 {"perGB":"4"}`},
+		{"", `1 {"perGB":"4"}`},
+		{"--budget 20/day --price-per-hour 0.5", `1 {"perGB":"4","perHour":"0.5"}`},
+		{"--price-per-gb 0 --price-per-hour 0", `0 {"perGB":"0","perHour":"0"}`},
+		{"--preset zyte --price-per-request 1 --tier 5", `5 {"perGB":"0","perHour":"0","perRequest":"1"}`},
+		{"--preset zyte", `5 {"perGB":"0","perHour":"0","perRequest":"1"}`},
+		{"--preset zyte --tier 0", `0 {"perGB":"0","perHour":"0","perRequest":"1"}`},
+		{"--preset zyte --price-per-request 2", `0 {"perGB":"0","perHour":"0","perRequest":"2"}`},
+	} {
+		runSteps(t, c, []step{{"create vendor acme --endpoint 127.0.0.1:7777 --no-auth --no-wait " + s.flags, 0, ""}})
+		var p v1alpha1.Proxy
+		if err := c.Get(t.Context(), kube.ObjectKey{Namespace: "default", Name: "acme"}, &p); err != nil {
+			t.Fatal(err)
+		}
+
+		price, _ := json.Marshal(p.Spec.Price)
+		if got := fmt.Sprintf("%d %s", p.Spec.Tier, price); got != s.want {
+			t.Errorf("after %q, the tier and the price are %s, want %s", s.flags, got, s.want)
+		}
 	}
 }

@@ -12,30 +12,25 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // budget returns nil without --budget.
-func (o *CreateOptions) budget(name string) (*v1alpha1.Budget, error) {
-	switch {
-	case o.limit == pricing.Limit{}:
-		return nil, nil
-	case o.limit.MaxCost != "" && !o.prices.Metered():
-		return nil, exit.Usagef("--budget %s is a cost, so it needs --price-per-gb or --price-per-request; to limit the volume instead, use a size, as in 50G/month", &o.limit)
+func (o *CreateOptions) budget(name string) *v1alpha1.Budget {
+	if o.limit == (pricing.Limit{}) {
+		return nil
 	}
 
 	b := objects.NewBudget(name, map[string]string{attributeSource: name}, o.limit)
 	b.Labels = map[string]string{v1alpha1.LabelVendor: name}
 	b.Annotations = map[string]string{change.AnnotationVendorBudget: o.limit.String()}
-	return b, nil
+	return b
 }
 
 // existingVendorBudget returns the Budget of an earlier run, or nil. That Budget stays without
-// --budget, so that a forgotten flag lifts no limit, and for the same reason a limit on the cost
-// must not lose its price.
+// --budget, so that a forgotten flag lifts no limit.
 func existingVendorBudget(ctx context.Context, c kube.Client, wanted *vendor) (*v1alpha1.Budget, error) {
 	b, err := objects.ExistingBudget(ctx, c, kube.ObjectKeyFromObject(wanted.proxy))
 	switch {
@@ -44,9 +39,6 @@ func existingVendorBudget(ctx context.Context, c kube.Client, wanted *vendor) (*
 	case b == nil:
 		return nil, err
 	case b.Labels[v1alpha1.LabelVendor] == b.Name:
-		if wanted.budget == nil && b.Spec.MaxCost != "" && !wanted.prices.Metered() {
-			return nil, exit.Usagef("--price-per-request or --price-per-gb is required, because the budget %s limits the vendor's cost; epx delete budget %[1]s lifts the limit", b.Name)
-		}
 		return b, nil
 	case wanted.budget != nil:
 		return nil, fmt.Errorf("the budget %s exists and does not belong to this vendor; leave out --budget, and change it with epx create budget", b.Name)
@@ -89,11 +81,6 @@ func budgetsCovering(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) []v1
 // vendorWarnings names the flags that the user may have forgotten. before is nil for a new vendor.
 func vendorWarnings(wanted *vendor, before, after *v1alpha1.Proxy, budgets []v1alpha1.Budget) (warnings []string) {
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
-	if before != nil && after.Spec.Tier < before.Spec.Tier {
-		add("%s has moved from tier %d to tier %d, so it can get more traffic",
-			after.Name, before.Spec.Tier, after.Spec.Tier)
-	}
-
 	if slices.ContainsFunc(change.Of(before, after).Settings(), func(s change.Setting) bool {
 		return s.New == change.Unset
 	}) {

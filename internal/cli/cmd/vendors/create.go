@@ -60,10 +60,12 @@ the vendor is taken to choose another exit for each connection. A RESPONSE is a
 status, which can be followed by a part of the reason phrase or by HEADER: TEXT.
 
 Running the command again replaces the vendor's settings with the new flags, and
-prints what changes. The credentials and the budget stay unless you give new ones,
-and so do other fields that you have set on the Proxy, such as a cordon. Repeating
-the same --budget does not undo a lower limit. To change one setting, use epx edit.
-Without --endpoint, the command replaces only the credentials.`,
+prints what changes. The credentials, the tier, the prices and the budget stay
+unless you give new ones, and so do other fields that you have set on the Proxy,
+such as a cordon. A price of 0 ends the charge, and a default tier follows the
+prices. Repeating the same --budget does not undo a lower limit. To change one
+setting, use epx edit. Without --endpoint, the command replaces only the
+credentials.`,
 		Example: `  epx create vendor acme --preset oxylabs --endpoint gate.vendor.example:7777 --credentials-file acme.txt \
     --price-per-gb 4 --budget 20/day
   epx create vendor other --endpoint socks5://gate.other.example:1080 --credentials-file other.txt \
@@ -91,14 +93,11 @@ func runCreate(ctx context.Context, o *CreateOptions) (err error) {
 		return renew(ctx, o)
 	}
 
-	wanted := &vendor{prices: o.prices, preset: o.preset}
+	wanted := &vendor{preset: o.preset, budget: o.budget(o.name)}
 	if wanted.proxy, err = o.proxy(o.name); err != nil {
 		return err
 	}
 	if wanted.check, err = o.check(); err != nil {
-		return err
-	}
-	if wanted.budget, err = o.budget(o.name); err != nil {
 		return err
 	}
 
@@ -123,6 +122,10 @@ func runCreate(ctx context.Context, o *CreateOptions) (err error) {
 
 // printObjects prints the objects of a dry run.
 func (o *CreateOptions) printObjects(wanted *vendor) error {
+	if err := o.setPrices(wanted, nil); err != nil {
+		return err
+	}
+
 	var items []any
 	if o.showSecrets && !o.noAuth {
 		data, err := o.credentials(&wanted.proxy.Spec)

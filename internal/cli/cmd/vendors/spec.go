@@ -21,7 +21,8 @@ import (
 // whatever it sells.
 const attributeSource = "source"
 
-// proxy leaves the validation of most values to the API server, whose messages name the field.
+// proxy leaves the tier and the price to setPrices, and the validation of most values to the API
+// server, whose messages name the field.
 func (o *CreateOptions) proxy(name string) (*v1alpha1.Proxy, error) {
 	if len(validation.IsDNS1123Label(name)) > 0 {
 		return nil,
@@ -40,8 +41,6 @@ func (o *CreateOptions) proxy(name string) (*v1alpha1.Proxy, error) {
 		Mode:       v1alpha1.ModeExternal,
 		Endpoint:   endpoint,
 		Attributes: map[string]v1alpha1.AttributeValue{attributeSource: v1alpha1.AttributeValue(name)},
-		Tier:       o.prices.SpecTier(),
-		Price:      o.prices.SpecPrice(),
 	}
 	if spec.Rotating, err = o.rotatingSpec(); err != nil {
 		return nil, err
@@ -141,10 +140,6 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 	if err := o.limits().Check(r); err != nil {
 		return nil, exit.Usagef("%w", err)
 	}
-	if base.BillsRequests && o.prices.PerRequest == "" {
-		return nil, exit.Usagef("--preset %s needs --price-per-request, because that vendor bills each request, "+
-			"and the gateway would otherwise use it like a free proxy", base.Name)
-	}
 	return r, nil
 }
 
@@ -157,9 +152,6 @@ func (o *CreateOptions) check() (*url.URL, error) {
 	u, err := url.Parse(o.checkURL)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, exit.Usagef("--check-url must begin with http:// or https://")
-	}
-	if u.Scheme == "https" && o.prices.BillsRequests() {
-		return nil, exit.Usagef("--check-url must begin with http:// if there is a --price-per-request, because such a vendor takes no tunnel")
 	}
 	return u, nil
 }

@@ -27,7 +27,7 @@ type vendor struct {
 	check *url.URL
 	// budget is nil without --budget.
 	budget *v1alpha1.Budget
-	// prices are the tier and the prices as given.
+	// prices are the given tier and prices, with the stored ones for the missing flags.
 	prices pricing.Flags
 	// preset is empty without --preset.
 	preset string
@@ -42,6 +42,9 @@ func (o *CreateOptions) create(ctx context.Context, wanted *vendor) error {
 	wanted.proxy.Namespace = namespace
 	before, err := existingVendor(ctx, c, wanted.proxy)
 	if err != nil {
+		return err
+	}
+	if err := o.setPrices(wanted, before); err != nil {
 		return err
 	}
 
