@@ -75,8 +75,10 @@ func applyReplacesTheSpec(u *user) {
 	n.do("", "create budget b --attr source=acme --limit 1G/day --no-wait").reads(u.t,
 		0, "the budget b covers no proxy")
 	n.apply("Budget", "b", "{selector: {pool: own}, period: Day, maxCost: '5'}").reads(u.t,
+		2, "no price for the traffic of pool own")
+	n.apply("Budget", "b", "{selector: {pool: own}, period: Day, maxCost: '0'}").reads(u.t,
 		0, "budget b: spec.selector.source: acme -> (unset)")
-	n.wantSpec("budgets", "b", `{"maxCost":"5","period":"Day","selector":{"pool":"own"}}`)
+	n.wantSpec("budgets", "b", `{"maxCost":"0","period":"Day","selector":{"pool":"own"}}`)
 	n.patchAsHelm("budgets", "b", `{"spec": {"principals": ["default"], "maxCost": "6"}}`)
 	n.apply("Budget", "b", "{period: Day, maxBytes: 1G}").reads(u.t, 2,
 		"keeps spec.maxCost, which helm manages", "nothing was applied")

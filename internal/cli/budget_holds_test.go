@@ -254,3 +254,28 @@ func TestServe_RefusesACostBudgetThatLimitsNothingAndKeepsThePriceOfAStoredOne(t
 	kill()
 	r.refuses(t, "add --price-per-gb 4", hourly)
 }
+
+func TestServe_RefusesToApplyEditOrReloadACostWithoutAPrice(t *testing.T) {
+	r := newCostRig(t)
+	r.env = append(r.env, "TMPDIR="+r.dir, "EDITOR=sed -i.bak 's/maxBytes.*/maxCost: 5/'")
+	command := func(args ...string) *exec.Cmd { return r.epx(t.Context(), args...) }
+	awaitText := func(text string, args ...string) {
+		t.Helper()
+		eventually.True(t, fmt.Sprintf("%q printing %q", args, text), func() bool {
+			out, _ := command(args...).CombinedOutput()
+			return strings.Contains(string(out), text)
+		})
+	}
+	r.serveUntilKilled(t, r.budget, []string{"--force"})
+
+	other := writeFile(t, r.dir, "other.yaml", strings.Replace(fivePages, "pages", "other", 1))
+	expect(t, command("apply", "-f", other), exit.Invalid, "the budget other would limit nothing")
+	// The Budget of the file has no price either, but prevents no change.
+	expect(t, command("create", "budget", "other", "--limit=1G/day"), 0)
+	expect(t, command("edit", "budget", "other"), exit.Invalid, "the budget other would limit nothing")
+
+	writeFile(t, r.dir, "cost.yaml", strings.Replace(fivePages, `"5"`, `"6"`, 1))
+	awaitText("the budget pages would limit nothing", "status")
+	expect(t, command("create", "budget", "other", "--limit=2G/day"), 0)
+	expect(t, command("get", "budgets"), 0, " 5/month ", " 2G/day ")
+}

@@ -1,9 +1,14 @@
 package cli
 
 import (
+	"context"
+	"runtime"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kuberuntime "k8s.io/apimachinery/pkg/runtime"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -44,4 +49,44 @@ func TestCreateBudget_RefusesACostThatCannotHold(t *testing.T) {
 		{"get budgets", 0, `PRINCIPALS\nb .* 0/day `},
 		{create + "--limit 5/day --pool later", 0, `Updated`},
 	})
+}
+
+func TestApplyAndEdit_RefuseANewOrChangedCostWithoutAPrice(t *testing.T) {
+	dir := t.TempDir()
+	file := func(name, kind, spec string) string {
+		return " -f " + writeFile(t, dir, name,
+			"{apiVersion: crawl.example.com/v1alpha1, kind: "+kind+", metadata: {name: a}, spec: {"+spec+"}}")
+	}
+	const external = "mode: External, endpoint: {host: 127.0.0.1, port: 1}"
+	free, paid := file("free.yaml", "Proxy", external), file("paid.yaml", "Proxy", external+", price: {perGB: '4'}")
+	five, six := file("5.yaml", "Budget", "period: Day, maxCost: '5'"), file("6.yaml", "Budget", "period: Day, maxCost: '6'")
+	const refusal = `budget a would limit nothing.*proxy a.*price.perGB`
+
+	// The fake client would store the dry run of an apply.
+	c := interceptor.NewClient(fakeCluster(t).(kube.WithWatch), interceptor.Funcs{
+		Apply: func(ctx context.Context, c kube.WithWatch, o kuberuntime.ApplyConfiguration, options ...kube.ApplyOption) error {
+			if len(new(kube.ApplyOptions).ApplyOptions(options).DryRun) > 0 {
+				return nil
+			}
+			return c.Apply(ctx, o, options...)
+		},
+	})
+	runSteps(t, c, []step{
+		{"apply" + five + free, exit.Invalid, refusal + `.*nothing was applied`},
+		{"apply" + free, 0, `applied`},
+		{"apply --dry-run" + five, exit.Invalid, refusal},
+		{"get budgets", 0, `There are no budgets`},
+		{"apply" + five + paid, 0, `Budget a applied`},
+		{"apply" + six + free, exit.Invalid, refusal},
+		// The stored Budget prevents no other change.
+		{"apply" + five + free, 0, `does not count proxy a`},
+		{"apply" + five, 0, `Budget a applied`},
+	})
+
+	if runtime.GOOS != "windows" {
+		t.Setenv("TMPDIR", dir)
+		t.Setenv("VISUAL", `sed -i.bak '/maxCost/s/5/7/'`)
+		runSteps(t, c, []step{{"edit budget a", exit.Invalid, refusal + `.*\nYour file is kept`}})
+	}
+	runSteps(t, c, []step{{"get budgets", 0, ` 5/day `}})
 }

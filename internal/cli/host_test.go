@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -9,7 +8,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host/savedflags"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
 )
 
 func TestHost_WithANewDirectory(t *testing.T) {
@@ -46,15 +44,5 @@ func TestSave_KeepsRepeatedFlagsAndPrices(t *testing.T) {
 	taken, err := savedflags.Of(host.NewServe(&factory.Factory{})).Take(saved)
 	if err != nil || strings.ReplaceAll(strings.Join(taken, " "), "'", "") != flags {
 		t.Errorf("the next start takes %q with the error %v, want %q", taken, err, flags)
-	}
-}
-
-func TestDetach_MovesOnlyTheProxyOutOfTheArguments(t *testing.T) {
-	for _, proxy := range []string{"--proxy joe:z=z@gate.test:1", "--proxy=joe:z=z@gate.test:1"} {
-		args, variables := listflags.MoveProxyToEnvironment(strings.Fields("serve " + proxy + " -f a.yaml"))
-		if strings.Join(args, " ") != "serve -f a.yaml" ||
-			!slices.Equal(variables, []string{"EGRESS_LIST_DETACHED_PROXY=joe:z=z@gate.test:1"}) {
-			t.Errorf("%s gives the arguments %q and the variables %q", proxy, args, variables)
-		}
 	}
 }

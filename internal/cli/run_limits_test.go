@@ -39,13 +39,27 @@ func TestRun_RejectsLimitsThatCannotWork(t *testing.T) {
 		list + " --rate-per-exit 1/s":              "--rate-per-exit needs --inspect or --mirror",
 		list + cost:                                "add --price-per-gb or --price-per-request",
 		list + cost + " --price-per-hour 1":        "add --price-per-gb or --price-per-request",
-		elsewhere + cost + " -n other":             "set spec.price.perGB",
+		elsewhere + cost + " -n other":             "in a manifest, price.perGB",
 	} {
 		code, _, stderr := offline(t, "", strings.Fields("run "+flags+" -- true")...)
 		if code != exit.Invalid || !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %d and %q, want %q", flags, code, stderr, want)
 		}
 	}
+}
+
+func TestRun_RefusesBudgetsOnlyIfNoneCoversAProxy(t *testing.T) {
+	r := newCostRig(t)
+	selecting := func(name, selector string) []string {
+		return []string{"-f", writeFile(t, r.dir, name+".yaml",
+			strings.NewReplacer("pages", name, "period:", "selector: {"+selector+"}, period:").Replace(fivePages))}
+	}
+
+	r.budget = slices.Concat(selecting("typo", "source: lsit"), selecting("de", "country: de"))
+	expect(t, r.crawl(t, "true"), exit.Invalid, "typo selects source=lsit", "de selects country=de", "observed")
+
+	r.budget = append(r.budget, selecting("list", "source: list")...)
+	expect(t, r.crawl(t, "true"), 0)
 }
 
 // limitsRig has a shop, and a site whose response never ends.

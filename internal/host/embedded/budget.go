@@ -1,44 +1,62 @@
 package embedded
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
-// CoveredBy returns the proxies that b covers. It must be called before Start.
-func (in *Inputs) CoveredBy(b *v1alpha1.Budget) (ofList, ofFiles []*v1alpha1.Proxy) {
-	isOutside := func(p *v1alpha1.Proxy) bool {
-		return p.Namespace != b.Namespace || !change.Selects(b, p.Spec.Attributes)
-	}
-	return slices.DeleteFunc(in.List.Proxies(), isOutside), slices.DeleteFunc(slices.Clone(in.Objects.Proxies), isOutside)
+// Proxies returns those of the list and of the files. It must be called before Start.
+func (in *Inputs) Proxies() []*v1alpha1.Proxy {
+	return append(in.List.Proxies(), in.Objects.Proxies...)
 }
 
-// ErrLimitsNothing is in the error of CheckPrice.
-var ErrLimitsNothing = errors.New("would limit nothing")
+// CoversAny reports whether b covers one of the proxies.
+func CoversAny(b *v1alpha1.Budget, proxies []*v1alpha1.Proxy) bool {
+	return slices.ContainsFunc(proxies, func(p *v1alpha1.Proxy) bool {
+		return p.Namespace == b.Namespace && change.Selects(b, p.Spec.Attributes)
+	})
+}
 
-// CheckPrice rejects a Budget that limits a cost, but covers only free traffic. A limit of 0 stops
-// that too. It must be called before Start.
-func (in *Inputs) CheckPrice(b *v1alpha1.Budget) error {
-	ofList, ofFiles := in.CoveredBy(b)
-	covered := slices.Concat(ofList, ofFiles)
-	isMetered := func(p *v1alpha1.Proxy) bool { return pricing.IsMetered(p.Spec.Price) }
-	if cost, _ := money.Parse(string(b.Spec.MaxCost)); cost == 0 || len(covered) == 0 || slices.ContainsFunc(covered, isMetered) {
+// CheckBudgets rejects the Budgets of a single run if one limits a cost without a price, or if none
+// covers a proxy. It must be called before Start.
+func (in *Inputs) CheckBudgets() error {
+	proxies, budgets := in.Proxies(), in.Objects.Budgets
+	for _, b := range budgets {
+		if err := change.CheckPrice(b, proxies); err != nil {
+			return err
+		}
+	}
+
+	// A run without proxies gets a better error later.
+	if len(budgets) == 0 || len(proxies) == 0 ||
+		slices.ContainsFunc(budgets, func(b *v1alpha1.Budget) bool { return CoversAny(b, proxies) }) {
 		return nil
 	}
 
-	remedy := "add --price-per-gb or --price-per-request"
-	if len(ofList) == 0 {
-		remedy = "set spec.price.perGB or spec.price.perRequest in the Proxy " + ofFiles[0].Name
+	var selections []string
+	hint := ""
+	for _, b := range budgets {
+		selector := labels.Set{}
+		for key, value := range b.Spec.Selector {
+			selector[key] = string(value)
+		}
+		if selector.Has(policy.Country) {
+			hint = "; a Budget matches only a stated country, and not an observed one or a vendor's choice"
+		}
+		selections = append(selections, fmt.Sprintf("the budget %s selects %s in the namespace %s",
+			b.Name, cmp.Or(selector.String(), "all proxies"), b.Namespace))
 	}
-	return fmt.Errorf("the budget %s %w, because it is a cost, and none of its proxies has a price for traffic; "+
-		"%s, or limit the volume with spec.maxBytes", b.Name, ErrLimitsNothing, remedy)
+	return fmt.Errorf("no Budget covers a proxy, so nothing would limit the run: %s; correct spec.selector or the namespace%s",
+		strings.Join(selections, ", and "), hint)
 }
 
 // HasSpentRunBudget reports whether there is a Budget for the whole run, and it is spent. The

@@ -15,6 +15,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -127,6 +128,8 @@ type Instance struct {
 	loader   *engine.Loader
 	probes   *probeLog
 	recorder recorder
+	// listed has the current Proxies of the list, against which a reload checks its Budgets.
+	listed atomic.Pointer[[]*v1alpha1.Proxy]
 	// delivered follows the gateway.
 	delivered delivery
 	// reportRequests leads to the gateway, for AwaitReport.
@@ -235,6 +238,9 @@ func (in *Instance) loadInputs() {
 	if in.o.List != nil {
 		in.o.List.Deliver(func(proxies []*v1alpha1.Proxy, secrets []*corev1.Secret) {
 			in.loader.SetProxies(fromList, proxies, secrets)
+			if in.o.Stored.Path != "" { // Only epx serve reloads, and a run frees the memory.
+				in.listed.Store(&proxies)
+			}
 		})
 	}
 }

@@ -44,6 +44,11 @@ func (o Origin) SameObject(other Origin) bool {
 	return o.Kind == other.Kind && o.Namespace == other.Namespace && o.Name == other.Name
 }
 
+// IsInAFile reports whether a Site or a Budget comes from one of the user's files.
+func (all *Objects) IsInAFile(object Origin) bool {
+	return slices.ContainsFunc(all.Origins, func(o Origin) bool { return o.SameObject(object) && o.File != "" })
+}
+
 // located is an object with its file.
 type located struct {
 	manifest.Object

@@ -11,8 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/ptr"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/manifest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 )
@@ -54,8 +58,8 @@ func ReadStored(path string) File {
 // Follow reloads the sources, the stored file and the list until Stop.
 func (in *Instance) Follow(ctx context.Context, observer Observer) {
 	given := fileSet{sources: in.o.Sources, stored: in.o.Stored}
-	r := &reloader{in: in, observer: observer, latest: given.clone(), inUse: given, origins: in.o.Objects.Origins}
-	observer.Loaded(Load{Stored: given.stored.Data, Origins: r.origins})
+	r := &reloader{in: in, observer: observer, latest: given.clone(), inUse: given, objects: in.o.Objects}
+	observer.Loaded(Load{Stored: given.stored.Data, Origins: r.objects.Origins})
 	for i, source := range in.o.Sources {
 		info, err := os.Stat(source.Path)
 		if err == nil && (info.Mode().IsRegular() || source.IsDirectory) { // A pipe can be read only once.
@@ -90,9 +94,9 @@ type reloader struct {
 	observer Observer
 
 	mu sync.Mutex
-	// latest is what was last read, and inUse what was last valid. origins belong to inUse.
+	// latest is what was last read, and inUse what was last valid. objects belong to inUse.
 	latest, inUse fileSet
-	origins       []Origin
+	objects       *Objects
 }
 
 func (r *reloader) watchSource(ctx context.Context, index int, source Source) error {
@@ -151,7 +155,7 @@ func (r *reloader) change(ctx context.Context, path string, update func(*fileSet
 	}
 
 	r.observer.Report(fromFiles, problem)
-	r.observer.Loaded(Load{Stored: r.latest.stored.Data, Rejected: rejected, Origins: r.origins})
+	r.observer.Loaded(Load{Stored: r.latest.stored.Data, Rejected: rejected, Origins: r.objects.Origins})
 }
 
 // apply puts the objects of set into use, unless one is invalid. It blocks until the gateway has them.
@@ -160,14 +164,35 @@ func (r *reloader) apply(ctx context.Context, changedPath string, set fileSet) e
 	if err != nil {
 		return err
 	}
+	if err := r.checkPrices(objects); err != nil {
+		return err
+	}
 
 	r.in.load(objects)
 	r.inUse = set.clone()
-	r.origins = objects.Origins
+	r.objects = objects
 	if err := r.in.delivered.await(ctx, r.in.engine); err != nil && ctx.Err() == nil {
 		r.in.o.Notify(fmt.Sprintf("Warning: the gateway has not confirmed the Sites and Budgets: %v.", err))
 	}
 	r.in.o.Notify(fmt.Sprintf("Reloaded %s. Proxies: %d. Sites: %d. Budgets: %d.",
 		changedPath, len(objects.Proxies), len(objects.Sites), len(objects.Budgets)))
+	return nil
+}
+
+// checkPrices rejects a new or changed Budget of a user's file that would limit nothing. The stored
+// ones have been checked by their commands.
+func (r *reloader) checkPrices(next *Objects) error {
+	proxies := slices.Concat(ptr.Deref(r.in.listed.Load(), nil), next.Proxies)
+	for _, b := range next.Budgets {
+		isInUse := slices.ContainsFunc(r.objects.Budgets, func(old *v1alpha1.Budget) bool {
+			return old.Namespace == b.Namespace && old.Name == b.Name && equality.Semantic.DeepEqual(old.Spec, b.Spec)
+		})
+		if isInUse || !next.IsInAFile(Origin{Kind: v1alpha1.KindBudget, Namespace: b.Namespace, Name: b.Name}) {
+			continue
+		}
+		if err := change.CheckPrice(b, proxies); err != nil {
+			return err
+		}
+	}
 	return nil
 }

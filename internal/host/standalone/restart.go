@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
@@ -27,21 +28,16 @@ func (d Dir) checkRestart(inputs *embedded.Inputs) error {
 		return fmt.Errorf("%w:\n  %s", ErrDropsBudget, strings.Join(lacks, "\n  "))
 	}
 
+	proxies := inputs.Proxies()
 	for _, b := range inputs.Objects.Budgets {
 		origin := embedded.Origin{Kind: v1alpha1.KindBudget, Namespace: b.Namespace, Name: b.Name}
-		if isInAFile(inputs, origin) && !slices.ContainsFunc(last.Objects, origin.SameObject) {
-			if err := inputs.CheckPrice(b); err != nil {
+		if inputs.Objects.IsInAFile(origin) && !slices.ContainsFunc(last.Objects, origin.SameObject) {
+			if err := change.CheckPrice(b, proxies); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-func isInAFile(inputs *embedded.Inputs, object embedded.Origin) bool {
-	return slices.ContainsFunc(inputs.Objects.Origins, func(o embedded.Origin) bool {
-		return o.SameObject(object) && o.File != ""
-	})
 }
 
 // lostBudgets names the flags without which a Budget of l is missing, or is left behind in another
@@ -56,7 +52,7 @@ func (l Loaded) lostBudgets(inputs *embedded.Inputs) (lacks []string) {
 		case before.Namespace == l.Namespace && inputs.Namespace != l.Namespace:
 			lacks = append(lacks, fmt.Sprintf("the budget %s has counted in the namespace %s; add --namespace %[2]s",
 				before.Name, l.Namespace))
-		case before.File != "" && !isInAFile(inputs, before) && !isGiven(inputs.Sources, before.File):
+		case before.File != "" && !inputs.Objects.IsInAFile(before) && !isGiven(inputs.Sources, before.File):
 			lacks = append(lacks, fmt.Sprintf("the budget %s is missing; add -f %s", before.Name, before.File))
 		}
 	}
@@ -74,8 +70,7 @@ func isGiven(sources []embedded.Source, path string) bool {
 // proxies have their prices in their own files, so no forgotten flag makes them free.
 func (l Loaded) lostPrices(inputs *embedded.Inputs) (lacks []string) {
 	i := slices.IndexFunc(inputs.Objects.Budgets, func(b *v1alpha1.Budget) bool {
-		ofList, _ := inputs.CoveredBy(b)
-		return b.Spec.MaxCost != "" && len(ofList) > 0
+		return b.Spec.MaxCost != "" && embedded.CoversAny(b, inputs.List.Proxies())
 	})
 	if i < 0 {
 		return nil

@@ -27,7 +27,7 @@ type ReadInputs func(demo *Running) (embedded.Inputs, error)
 
 // Serve runs the engine and the gateway in this process until ctx ends. It ignores the arguments
 // for programs in o. The caller must then exit. Errors: ErrRunning, ErrDropsBudget,
-// embedded.ErrLimitsNothing, those of read, and those of a failed start.
+// *change.NoPriceError, those of read, and those of a failed start.
 func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 	s := &supervisor{Options: o, dir: dir, command: ServeCommand}
 	defer s.stop()

@@ -29,7 +29,8 @@ func (s state) with(edits []Edit, side func(Edit) client.Object) state {
 	return s
 }
 
-func budgetWarnings(ctx context.Context, c Lister, edits []Edit) (warnings []string) {
+// groupByNamespace returns the edits of Budgets, pools and Proxies.
+func groupByNamespace(edits []Edit) map[string][]Edit {
 	byNamespace := map[string][]Edit{}
 	for _, e := range edits {
 		switch e.object().(type) {
@@ -38,7 +39,11 @@ func budgetWarnings(ctx context.Context, c Lister, edits []Edit) (warnings []str
 			byNamespace[namespace] = append(byNamespace[namespace], e)
 		}
 	}
+	return byNamespace
+}
 
+func budgetWarnings(ctx context.Context, c Lister, edits []Edit) (warnings []string) {
+	byNamespace := groupByNamespace(edits)
 	for _, namespace := range slices.Sorted(maps.Keys(byNamespace)) {
 		edits := byNamespace[namespace]
 		stored, err := load(ctx, c, namespace, edits)
@@ -169,7 +174,7 @@ func (s state) coveredBy(b *v1alpha1.Budget) map[string]coverage {
 		}
 
 		if c.share > 0 {
-			c.unpriced = b.Spec.MaxCost != "" && !metered(price)
+			c.unpriced = b.Spec.MaxCost != "" && !pricing.IsMetered(price)
 			covered[name] = c
 		}
 	}
@@ -203,8 +208,4 @@ func Selects(b *v1alpha1.Budget, attributes map[string]v1alpha1.AttributeValue) 
 		}
 	}
 	return true
-}
-
-func metered(price *v1alpha1.Price) bool {
-	return price != nil && pricing.Flags{PerGB: price.PerGB, PerRequest: price.PerRequest}.Metered()
 }

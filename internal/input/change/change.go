@@ -1,5 +1,5 @@
 // Package change tells the user what a command has changed: each setting with its old and new
-// value, and the Budgets that cover less.
+// value, and the Budgets that cover less. It also rejects a Budget that would limit nothing.
 package change
 
 import (

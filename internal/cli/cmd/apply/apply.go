@@ -44,7 +44,8 @@ stays unless the file sets it, and null removes it. Labels, annotations and the
 keys of a Secret are removed only if an earlier file has set them.
 
 If the file has a price for traffic and no tier, a new object gets the default of
---tier, and a stored one keeps its tier.
+--tier, and a stored one keeps its tier. A new or changed Budget that limits a
+cost is refused if none of its proxies would have a price for traffic.
 
 Prices, costs, sizes and rates can be written as in flags, such as 12.5, 50 GB
 or 9 / s. kubectl takes only the stored forms, such as "12.5", 50G and 9/s.`,
@@ -157,6 +158,10 @@ func apply(ctx context.Context, f *factory.Factory, objects []manifest.Object, d
 		}
 		writes = append(writes, w)
 		edits = append(edits, w.Edit)
+	}
+
+	if err := change.CheckPrices(ctx, c, edits...); err != nil {
+		return fmt.Errorf("%w; nothing was applied", err)
 	}
 
 	change.Report(ctx, c, f.Notes, edits...)

@@ -88,6 +88,10 @@ func runEdit(ctx context.Context, o *EditOptions) error {
 		if err != nil {
 			return err
 		}
+		if err := change.CheckPrices(ctx, c, w.Edit); err != nil {
+			return err
+		}
+
 		change.Report(ctx, c, o.Notes, w.Edit)
 		warnAbout(ctx, o.Factory, c, []change.Edit{w.Edit})
 		return w.Do(ctx, c)

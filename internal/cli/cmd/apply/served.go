@@ -42,6 +42,10 @@ func applyToServe(
 			}
 			edits = append(edits, edit)
 		}
+
+		if err := change.CheckPrices(ctx, store, edits...); err != nil {
+			return fmt.Errorf("%w; nothing was applied", err)
+		}
 		return nil
 	}
 
@@ -104,8 +108,10 @@ func editOnServe(ctx context.Context, o *EditOptions, store *served.Store) error
 			if err != nil {
 				return err
 			}
-			edit, err = all.Put(ctx, merged)
-			return err
+			if edit, err = all.Put(ctx, merged); err != nil {
+				return err
+			}
+			return change.CheckPrices(ctx, store, edit)
 		})
 		if err == nil {
 			reportOnServe(ctx, o.Factory, store, edit)

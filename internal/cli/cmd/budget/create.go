@@ -3,6 +3,7 @@ package budget
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -213,7 +214,7 @@ func checkCost(ctx context.Context, c change.Lister, b *v1alpha1.Budget) error {
 	} else if err != nil {
 		return err
 	}
-	return all.coveredBy(b).check(b, time.Now())
+	return errors.Join(all.coveredBy(b).checkHourlyCost(b, time.Now()), change.CheckPrices(ctx, c, change.Edit{After: b}))
 }
 
 // reportChange says how b differs from before, which can be nil. kept is the result of keepScope.

@@ -43,13 +43,10 @@ type group struct {
 	size int
 	// perHour is the hourly price of all of them together.
 	perHour money.Amount
-	// metered says that the traffic of at least one has a price.
-	metered bool
 }
 
 func (g group) with(n int, price *v1alpha1.Price) group {
 	g.size += n
-	g.metered = g.metered || pricing.IsMetered(price)
 	if price != nil {
 		each, _ := money.Parse(string(price.PerHour))
 		g.perHour = g.perHour.Plus(times(each, n))
@@ -121,33 +118,20 @@ func (c coverage) hourlyCost(period v1alpha1.BudgetPeriod, now time.Time) (cost 
 	return times(cost, int(end.Sub(start)/time.Hour))
 }
 
-// check refuses a limit on the cost that would count nothing, or that the hourly prices exceed by
-// themselves. A limit of 0 passes, because it stops all traffic. The hourly prices belong to no
-// principal, so they do not contradict a Budget for some principals.
-func (c coverage) check(b *v1alpha1.Budget, now time.Time) error {
+// checkHourlyCost refuses a limit on the cost that the hourly prices exceed by themselves. A limit of
+// 0 passes, because it stops all traffic. The hourly prices belong to no principal, so they do not
+// contradict a Budget for some principals.
+func (c coverage) checkHourlyCost(b *v1alpha1.Budget, now time.Time) error {
 	limit, _ := money.Parse(string(b.Spec.MaxCost))
-	if limit == 0 || len(c) == 0 {
+	cost := c.hourlyCost(b.Spec.Period, now)
+	if limit == 0 || cost <= limit || len(b.Spec.Principals) > 0 {
 		return nil
 	}
 
 	given, period := pricing.LimitOf(&b.Spec), strings.ToLower(string(b.Spec.Period))
-	var faults []string
-	if cost := c.hourlyCost(b.Spec.Period, now); cost > limit && len(b.Spec.Principals) == 0 {
-		faults = append(faults, fmt.Sprintf("--limit %s cannot hold, because its proxies cost %s a %s by the hour, "+
-			"which no Budget stops: %s. Raise the limit, choose other proxies with --attr or --pool, "+
-			"or have fewer, as with a pool's --replicas.", &given, cost, period, c.describeSizes()))
-	}
-
-	if !slices.ContainsFunc(c, func(g group) bool { return g.metered }) {
-		faults = append(faults, fmt.Sprintf("--limit %s would limit nothing, because a Budget counts only traffic, "+
-			"and none of its proxies has a price for that. Give %s a price with --price-per-gb or --price-per-request, "+
-			"or limit the volume, as in 50G/%s.", &given, c[0].name, period))
-	}
-
-	if len(faults) > 0 {
-		return exit.Usagef("%s", strings.Join(faults, "\n"))
-	}
-	return nil
+	return exit.Usagef("--limit %s cannot hold, because its proxies cost %s a %s by the hour, "+
+		"which no Budget stops: %s. Raise the limit, choose other proxies with --attr or --pool, "+
+		"or have fewer, as with a pool's --replicas.", &given, cost, period, c.describeSizes())
 }
 
 // describeSizes names the groups that cost the most by the hour.

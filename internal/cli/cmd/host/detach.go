@@ -5,16 +5,60 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
+
+	"github.com/spf13/pflag"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
+
+// envDetachedFlags carries the flags that can hold a secret to the process that --detach starts,
+// whose arguments ps shows for as long as it runs. The flags' own variables would change what --save
+// stores. The value has the form of a URL's query.
+const envDetachedFlags = "EGRESS_DETACHED_FLAGS"
+
+// splitSecretFlags returns args without the flags that can hold a secret, and the values of those.
+func splitSecretFlags(args []string) (rest []string, secrets url.Values) {
+	secrets = url.Values{}
+	for i := 0; i < len(args); i++ {
+		flag, value, hasValue := strings.Cut(args[i], "=")
+		name, isFlag := strings.CutPrefix(flag, "--")
+		if !isFlag || !slices.Contains([]string{importer.ProxyFlag, importer.ProxiesFlag, notifyURLFlag}, name) {
+			rest = append(rest, args[i])
+			continue
+		}
+
+		if !hasValue && i+1 < len(args) {
+			i++
+			value = args[i]
+		}
+		secrets.Add(name, value)
+	}
+	return rest, secrets
+}
+
+// takeSecretFlags sets the flags of envDetachedFlags, and removes that variable, so that no child
+// process inherits it.
+func takeSecretFlags(flags *pflag.FlagSet) error {
+	secrets, _ := url.ParseQuery(os.Getenv(envDetachedFlags)) // startDetached has encoded it.
+	for name, values := range secrets {
+		for _, value := range values {
+			if err := flags.Set(name, value); err != nil {
+				return err
+			}
+		}
+	}
+	return os.Unsetenv(envDetachedFlags)
+}
 
 // startDetached runs this program with args in a session of its own, and relays its progress until
 // it is ready or has failed.
@@ -26,9 +70,9 @@ func startDetached(
 		return nil, err
 	}
 
-	args, variables := listflags.MoveProxyToEnvironment(args)
+	args, secrets := splitSecretFlags(args)
 	process := exec.Command(self, append(args, "--"+detachedFlag, "--data-dir="+string(dir))...) //nolint:gosec,noctx // this program, which outlives the call
-	process.Env = append(os.Environ(), variables...)
+	process.Env = append(os.Environ(), envDetachedFlags+"="+secrets.Encode())
 	process.SysProcAttr = child.OwnSession()
 	progress, err := process.StderrPipe()
 	if err != nil {

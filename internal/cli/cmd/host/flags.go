@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host/savedflags"
@@ -24,12 +25,14 @@ const (
 	// detachedFlag marks the process that --detach starts, and unsavedFlag a start that ignores the
 	// saved flags.
 	detachedFlag, unsavedFlag = "detached", "unsaved"
+	notifyURLFlag             = "notify-url"
 	envNotifyURL              = "EGRESS_NOTIFY_URL"
 )
 
 // startOptions are the inputs that epx up and epx serve share.
 type startOptions struct {
 	*factory.Factory
+	flags    *pflag.FlagSet
 	savable  savedflags.Set
 	settings standalone.Options
 
@@ -48,6 +51,7 @@ type startOptions struct {
 
 func (o *startOptions) register(cmd *cobra.Command) {
 	f := cmd.Flags()
+	o.flags = f
 	f.BoolVarP(&o.detach, "detach", "d", false, "run in the background, and return when everything is ready")
 	f.BoolVar(&o.save, "save", false, "add the given flags to flags.json in the data directory, for every later start")
 	f.Var(&o.listen, "listen",
@@ -63,7 +67,7 @@ func (o *startOptions) register(cmd *cobra.Command) {
 	f.StringVar(&o.keyFile, "tls-key-file", "", "PEM `FILE` with the key of that certificate")
 	f.Var(&o.tlsListen, "tls-listen", "address of the gateway for --public-host (default :3443)")
 	f.Var(&o.apiTLSListen, "api-tls-listen", "address of the API for --public-host (default :8443)")
-	f.StringVar(&o.notifyURL, "notify-url", "",
+	f.StringVar(&o.notifyURL, notifyURLFlag, "",
 		"post to this `URL` when something begins or ceases to need attention (default $"+envNotifyURL+")")
 
 	for name, value := range map[string]*bool{detachedFlag: &o.detached, unsavedFlag: &o.unsaved} {
@@ -75,6 +79,12 @@ func (o *startOptions) register(cmd *cobra.Command) {
 // complete adds the saved flags of command to the given ones, checks them, and puts them into
 // o.settings.
 func (o *startOptions) complete(dir standalone.Dir, command string) (err error) {
+	if o.detached {
+		if err := takeSecretFlags(o.flags); err != nil {
+			return err
+		}
+	}
+
 	if o.given, err = o.savable.Given(); err != nil {
 		return err
 	}
@@ -104,7 +114,7 @@ func (o *startOptions) complete(dir standalone.Dir, command string) (err error) 
 			return exit.Usagef("--notify-url or %s %w", envNotifyURL, err)
 		}
 		// It may have come from the environment.
-		o.settings.Flags["notify-url"] = savedflags.Digest("notify-url", []string{target})
+		o.settings.Flags[notifyURLFlag] = savedflags.Digest(notifyURLFlag, []string{target})
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
@@ -82,13 +83,8 @@ func runServe(ctx context.Context, o *ServeOptions) error {
 		return err
 	}
 
-	if o.detached {
-		err = o.inputs.TakeProxyFromEnvironment()
-	} else {
-		err = o.inputs.List.CheckProxyArgument(o.Notes)
-	}
-
-	if err != nil {
+	// The detached process has no such argument, so it does not repeat the warning.
+	if err := o.inputs.List.CheckProxyArgument(o.Notes); err != nil {
 		return err
 	}
 	if err := o.complete(dir, standalone.ServeCommand); err != nil {
@@ -121,7 +117,7 @@ func (o *ServeOptions) serve(ctx context.Context, dir standalone.Dir, settings s
 	if errors.Is(err, standalone.ErrDropsBudget) {
 		return exit.Usagef("%w\nAdd --save to keep the flags for later starts. To lift the limit, add --force.", err)
 	}
-	if errors.Is(err, embedded.ErrLimitsNothing) {
+	if errors.As(err, new(*change.NoPriceError)) {
 		return exit.Usagef("%w.\nTo start anyway, add --force.", err)
 	}
 	return err

@@ -136,8 +136,8 @@ func (o *Options) startEmbedded(
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := checkPrices(&read); err != nil {
-		return nil, nil, err
+	if err := read.CheckBudgets(); err != nil {
+		return nil, nil, exit.Usagef("%w", err)
 	}
 
 	certificate, key, err := authority.Generate(time.Now())

@@ -25,15 +25,6 @@ func (o *Options) checkRateFlags() error {
 	return nil
 }
 
-func checkPrices(read *embedded.Inputs) error {
-	for _, b := range read.Objects.Budgets {
-		if err := read.CheckPrice(b); err != nil {
-			return exit.Usagef("%w", err)
-		}
-	}
-	return nil
-}
-
 // announceBudget says whether --budget was taken for a cost or a volume.
 func (o *Options) announceBudget() {
 	if o.inputs.Limits.HasBudget() && !o.quiet && !o.printsDocument() {
