@@ -62,6 +62,10 @@ rules:
 - apiGroups: [crawl.example.com]
   resources: [proxies]
   verbs: [list, create, patch, delete]
+# The import checks that it takes no Proxy out of a Budget.
+- apiGroups: [crawl.example.com]
+  resources: [budgets, proxypools]
+  verbs: [list]
 # RBAC cannot select by label, so this covers every Secret in the namespace. Keep unrelated Secrets elsewhere.
 - apiGroups: [""]
   resources: [secrets]

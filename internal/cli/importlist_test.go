@@ -24,3 +24,18 @@ func TestImport(t *testing.T) {
 		{"get sources", 0, `There are no imported lists`},
 	})
 }
+
+func TestImport_RefusesToDropAnAttributeThatABudgetSelects(t *testing.T) {
+	again := "import --source acme " + writeFile(t, t.TempDir(), "list.txt", "a.test:3128\nb.test:3128\n")
+	const refusal = `budget resi would no longer cover.*nothing was changed.*--attr kind=resi.*--force`
+	runSteps(t, fakeCluster(t), []step{
+		{again + " --attr kind=resi --attr team=shop", 0, `2 `},
+		{"create budget resi --attr kind=resi --limit 1G/day --no-wait", 0, `Created`},
+		{again, exit.Invalid, refusal},
+		{again + " --dry-run", exit.Invalid, refusal},
+		{again + " --attr kind=resi", 0, `^[^\n]*attributes.team: shop -> \(unset\)\n[^W]`},
+		{again + " --attr kind=dc", 0, `budget resi no longer covers`}, // Another value is no forgotten flag.
+		{again + " --attr kind=resi", 0, `kind: dc -> resi`},
+		{again + " --force", 0, `budget resi no longer covers`},
+	})
+}

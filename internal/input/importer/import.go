@@ -88,10 +88,10 @@ func (o *options) importEntries(ctx context.Context, c *cluster, entries []proxy
 		notify(c.stderr, sizeNotice(current.proxyNames.Len()+len(p.createProxies)-len(p.deleteProxies)))
 	}
 
-	if len(p.deleteProxies)*2 > len(current.proxies) && !o.force {
-		err = fmt.Errorf("--prune would delete %d of the %d Proxies of source %s, which is more than half; nothing was changed. Check the list, then add --force",
-			len(p.deleteProxies), len(current.proxies), o.source)
-	} else {
+	if !o.force {
+		err = c.checkLosses(ctx, p, len(current.proxies))
+	}
+	if err == nil {
 		err = c.check(ctx, p)
 	}
 

@@ -160,7 +160,7 @@ func TestCredentials_ComeFromTheFileOrTheEnvironment(t *testing.T) {
 func TestCommand_RejectsWrongFlagsAndInput(t *testing.T) {
 	for _, flag := range []string{
 		"--source=", "--source=Acme", "--source=" + strings.Repeat("a", 41),
-		"--format=xml", "--scheme=socks4", "--force", "--show-secrets",
+		"--format=xml", "--scheme=socks4", "--show-secrets",
 		"--attr=country", "--attr=a=b,c=d", "--attr=source=x", "--max-concurrent-leases=-1", "--probe-interval=0s",
 		"--probe-url=https://u:zzz@ip.example/", "--observe-exit", "--credentials-file=u:zzz",
 		"--columns=host,zzz", "--columns=port,user",

@@ -63,7 +63,7 @@ func (o *options) register(f *pflag.FlagSet) {
 		"`NAME` of the list, such as the vendor's; labels its Proxies and Secrets and limits --prune to them")
 	f.BoolVar(&o.prune, "prune", false, "delete the source's Proxies that are not in the list, and its unused Secrets")
 	f.BoolVar(&o.force, "force", false,
-		"prune even if that deletes more than half of the source's Proxies, or the download may have been cut off")
+		"drop an attribute that a Budget selects, and prune even more than half of the source's Proxies, or after a download that may have been cut off")
 	f.BoolVar(&o.dryRun, "dry-run", false,
 		"show the changes without making them; with -o json or yaml, print the parsed entries without a cluster")
 	f.BoolVar(&o.showSecrets, "show-secrets", false, "include passwords in the output of --dry-run -o json or yaml")
@@ -119,8 +119,6 @@ func (o *options) complete(parseOnly bool) error {
 		return invalidf("--format must be one of %s", strings.Join(proxylist.Formats(), ", "))
 	case o.list.Scheme != "" && !slices.Contains(proxylist.Schemes(), o.list.Scheme):
 		return invalidf("--scheme must be one of %s", strings.Join(proxylist.Schemes(), ", "))
-	case o.force && !o.prune:
-		return invalidf("--force needs --prune")
 	case o.showSecrets && !parseOnly:
 		return invalidf("--show-secrets needs --dry-run and -o json or -o yaml")
 	case o.given("refresh") && (o.refresh < minRefresh || o.refresh > maxRefresh):

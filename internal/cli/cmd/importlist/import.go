@@ -35,7 +35,8 @@ ambiguous, nothing is applied. --skip-invalid leaves out the invalid entries.
 Importing the same list again changes nothing, and your own edits to a Proxy are
 kept. Proxies that have left the list stay until you pass --prune. The tier and
 the prices stay until you give others, and new entries get those of the source's
-newest Proxy. A price of 0 ends the charge.
+newest Proxy. A price of 0 ends the charge. An import that would remove an
+attribute by which a Budget covers a Proxy needs --force.
 
 With --refresh, epx up repeats the import with all of its flags and variables,
 which it keeps in the data directory. A refresh deletes a Proxy that has left the
