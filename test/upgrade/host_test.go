@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const applyCRDs = "kubectl apply -k config/crd; kubectl wait --for=condition=Established crd --all --timeout=2m"
@@ -31,7 +32,7 @@ func TestUpgrade_ReplacesNoInstanceAndLosesNoPage(t *testing.T) {
 		"local-auth":    local + withLogin,
 		"vm":            vm,
 		"vm-auth":       vm + withLogin + ", cloudInit: {secretRef: {name: squid}}",
-		"external":      external + h.forwardProxy("127.0.142.3", false) + `}, price: {perHour: "0.01"}`, // It must stay in tier 0.
+		"external":      external + h.forwardProxy("127.0.142.3", false) + `}, price: {perGB: "4"}`,
 		"external-auth": external + h.forwardProxy("127.0.142.4", true) + "}" + withLogin,
 	})
 	awaitProviders(h.sh, "host", "cloud")
@@ -47,6 +48,9 @@ func TestUpgrade_ReplacesNoInstanceAndLosesNoPage(t *testing.T) {
 	reconcileAll(h.sh)
 	metrics{url: "http://" + h.metrics + "/metrics"}.leavesInstancesAlone(t, map[string]int{"host": 2, "cloud": 2})
 	objects.KeptIn(t, h.sh.Get(kinds))
+	if got := h.tierOf("external"); got != 0 {
+		t.Errorf("the stored Proxy with a price per GB and no tier has moved from tier 0 to tier %d", got)
+	}
 	if before, after := installationID(t, h.log("old-operator.log")), installationID(t, h.log("new-operator.log")); before != after {
 		t.Errorf("the installation ID was %s and is now %s", before, after)
 	}
@@ -64,6 +68,20 @@ func TestUpgrade_ReplacesNoInstanceAndLosesNoPage(t *testing.T) {
 	if !t.Failed() {
 		changeAndDeleteInstances(h, site)
 	}
+}
+
+// tierOf returns the tier in which the operator uses a proxy.
+func (h *host) tierOf(name string) int {
+	api, err := client.New(client.Options{BaseURL: "http://" + h.api, Token: crawlerToken})
+	must(h.t, err)
+	defer api.Close(h.t.Context())
+
+	for p, err := range api.Proxies(h.t.Context(), client.ListOptions{Selector: map[string]string{"name": name}}) {
+		must(h.t, err)
+		return p.Tier
+	}
+	h.t.Fatalf("the operator does not list the proxy %s", name)
+	return 0
 }
 
 // rollOut replaces the operator and the gateway during a crawl. Helm changes both Deployments at
