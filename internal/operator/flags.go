@@ -111,8 +111,9 @@ func (o *Options) groups() (groups []flagGroup) {
 
 	f = group("Lease store")
 	f.StringVar(&o.leaseStore.url, "lease-store", memoryStore,
-		"Where leases, sessions, cooldowns, usage and the spending of Budgets are kept, as a `URL`: memory (lost at a restart), file:///path (one replica), "+
-			"or valkey://[user@]host[:port][/database] (valkeys:// for TLS). With ?sentinel=NAME, the hosts are a comma-separated list of Sentinels.")
+		"Where leases, sessions, cooldowns, usage and the spending of Budgets are kept, as a `URL`: memory (lost at a restart, except that a Budget resumes from its status), "+
+			"file:///path (one replica), or valkey://[user@]host[:port][/database] (valkeys:// for TLS). "+
+			"With ?sentinel=NAME, the hosts are a comma-separated list of Sentinels.")
 	f.StringVar(&o.leaseStore.passwordFile, "lease-store-password-file", "",
 		"The `file` with the Valkey password, read for each new connection. LEASE_STORE_PASSWORD is the alternative.")
 	f.StringVar(&o.leaseStore.caFile, "lease-store-ca-file", "",

@@ -15,7 +15,7 @@ import (
 )
 
 // This file is version 1 of the stored format (store.Format). Fields and kinds of entries can be
-// added, and older operators ignore them. Any other change needs a new version and a migration.
+// added if data without them still opens whole. Any other change needs a new version and a migration.
 // Values are JSON, times are Unix milliseconds, and lengths are milliseconds. A field named Length
 // says how long its entry had left when it was written, which holds even if the clock was wrong.
 

@@ -25,7 +25,7 @@ import (
 //
 // If any series has refusals, a second DEFLATE stream follows with the refusals of each series. If any
 // series has used the cache, both that stream and a third stream follow. The third has
-// Figures.cacheColumns of each series in turn. An older operator stops after the streams that it knows.
+// Figures.cacheColumns of each series in turn.
 const blockVersion = 1
 
 // maxBlock limits the size in bytes of a block (the encoded usage of one hour or day) after

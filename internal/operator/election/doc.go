@@ -16,5 +16,6 @@
 // claim (claim.go) and candidate (candidate.go) hold the rules for a leader and a standby, without
 // I/O. Elector (elector.go) makes the requests, and mandate (mandate.go) stops the work that must
 // not outlast a term. takeoverDelay (delay.go) keeps a standby from leading with stale Proxies.
-// The Lease has client-go's format, so replicas of earlier releases can take part.
+// The Lease has client-go's format, which must stay, because replicas of the previous release take
+// part during an upgrade.
 package election

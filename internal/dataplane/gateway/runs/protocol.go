@@ -9,12 +9,12 @@ import (
 )
 
 // This file has the private protocol between epx run and a gateway that it shares with others. The
-// two can be of different releases, so fields are only ever added.
+// two can be of different releases, so a change that breaks the previous release's epx run needs an
+// upgrade step in the changelog.
 //
 // epx run chooses an ID, and sends plain proxy requests for the paths below with FollowWord and the
 // ID in its user name. The command's user name has MemberWord and the ID. An ID belongs to its
-// principal, so the same ID of another principal is another run. A gateway that is too old rejects
-// both words with invalid_parameter.
+// principal, so the same ID of another principal is another run.
 
 // These prefixes, followed by the ID of an epx run, are words in a proxy user name. FollowWord
 // marks the requests of epx run itself, and MemberWord marks those of its command.
