@@ -67,8 +67,7 @@ type Destination struct {
 	Mirror *Mirror
 }
 
-// Enclosure is the kind of tunnel, if any, that a request has come through. The request must be
-// forwarded through the same kind.
+// Enclosure is the kind of tunnel, if any, that a request has come through.
 type Enclosure uint8
 
 // These are the kinds of tunnel that can enclose a request.

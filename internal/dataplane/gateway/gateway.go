@@ -278,7 +278,7 @@ func New(o Options) *Gateway {
 		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch,
 		Seed: o.Network.Seed, Trace: o.Network.Trace,
 	})
-	g.sender = send.New(sites, g.history)
+	g.sender = send.New(sites, g.history, o.Clock)
 	g.controls = control.NewSender(control.Options{
 		Sender: g.sender, Usage: g.usage, Allows: robotsFiles.Allows,
 		Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,

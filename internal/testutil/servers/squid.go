@@ -32,8 +32,9 @@ func Squid(t *testing.T, settings string) netip.AddrPort {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 
 	config := filepath.Join(dir, "squid.conf")
-	text := fmt.Sprintf("http_port %s\nvisible_hostname test\nhttp_access allow localhost\ndns_nameservers 127.0.0.1\npid_filename none\n"+
-		"access_log none\ncache_log /dev/null\npinger_enable off\nnetdb_filename none\nshutdown_lifetime 0 seconds\n%s\n",
+	text := fmt.Sprintf("http_port %s\nvisible_hostname test\ndns_nameservers 127.0.0.1\npid_filename none\n"+
+		"access_log none\ncache_log /dev/null\npinger_enable off\nnetdb_filename none\nshutdown_lifetime 0 seconds\n"+
+		"%s\nhttp_access allow localhost\n",
 		address, settings)
 	if err := errors.Join(os.Chmod(dir, 0o755), os.WriteFile(config, []byte(text), 0o644)); err != nil {
 		t.Fatal(err)

@@ -140,7 +140,7 @@ func (s *Sender) obeyRobots(c *exits.ControlRequest, template *message.Request) 
 
 func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request, log *requestlog.Series) exits.ControlResult {
 	t := c.Try
-	order := send.Order{Reason: send.Control, Request: req, Exit: t, Page: c.Path}
+	order := send.Order{Reason: send.Control, Request: req, Exit: t, Page: c.Path, MayResend: true}
 	if c.Precautionary {
 		order.Reason = send.PageCheck
 	}

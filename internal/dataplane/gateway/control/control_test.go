@@ -95,7 +95,7 @@ func (s scene) play(t *testing.T) (o outcome) {
 			return s.respond(c)
 		})
 		sender := control.NewSender(control.Options{
-			Sender: send.New(recorder, fleet.History), Usage: fleet.Usage,
+			Sender: send.New(recorder, fleet.History, clock.RealClock{}), Usage: fleet.Usage,
 			Timeout: 15 * time.Second, Clock: clock.RealClock{}, Log: logr.Discard(),
 			Allows: func(_ string, req *message.Request) bool { return s.disallows == nil || !s.disallows(req.Path) },
 		})

@@ -63,6 +63,7 @@ func (n *paidTries) restrict(p *tries.Plan) {
 	p.Duplicates = 0
 	p.MayGiveUp = false
 	p.Patience = 0
+	p.MayResend = false
 	p.Attempt.Filter = nil
 	p.Repeatable = p.Repeatable && *n+1 < maxPaidTries
 	if !p.Exit.Site().Streams() {

@@ -219,7 +219,7 @@ func proxy(name string, change func(*gatewayapi.Proxy)) gatewayapi.Proxy {
 
 func newStage(t testing.TB, fleet *exitstest.Fleet, replies []reply) *retry.Stage {
 	now := clock.RealClock{}
-	sender := send.New(&network{replies: replies}, fleet.History)
+	sender := send.New(&network{replies: replies}, fleet.History, now)
 	controls := control.NewSender(control.Options{
 		Sender: sender, Usage: fleet.Usage, Allows: func(string, *message.Request) bool { return true },
 		Timeout: dialTimeout, Clock: now,

@@ -39,6 +39,10 @@ func (r *run) try(ctx context.Context) Event {
 		r.reason = r.reason.Again()
 	}
 
+	if result.Trip.Attempt.HiddenSend {
+		r.state.stated.unjudged++
+	}
+
 	r.countOthers(&result)
 	r.adopt(result.Trip)
 	switch {
@@ -96,6 +100,8 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 		p.Patience = r.o.Patience
 	}
 
+	hasTwoTriesLeft := !t.Site().StatesMaxTries() || s.stated.used()+2 <= maxTries
+	p.MayResend = s.Repeat == Always && s.Binding != Pinned && hasTwoTriesLeft
 	p.Attempt.Filter = r.req
 	p.Attempt.Persistence = s.persistence(t.Effort)
 	if s.testsTunnel() {

@@ -2,7 +2,8 @@
 // control requests, page checks and requests for robots.txt all pass Sender.Send. That method
 // withholds the requests that the promises R55 to R57 in docs/reference/guarantees.md forbid, takes
 // the request's turn at a paced site, and counts the request by its reason. The bytes and the price
-// of a request are billed to the exit that it is sent through.
+// of a request are billed to the exit that it is sent through. If the proxy refuses the form of
+// a request for an http:// URL, Send tries the other form (forms.go).
 //
 // The callers decide what is worth sending, and normally ask for nothing that is forbidden. This
 // package keeps a mistake in one of their rules from reaching the site.
@@ -12,6 +13,8 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+
+	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
@@ -82,6 +85,9 @@ type Order struct {
 	// Overlap says whether a request with the reason SecondTry may be sent while the first try is
 	// running.
 	Overlap ownership.Overlap
+	// MayResend says that the site may get the request a second time, so that Send may repeat it
+	// after a response that can be the proxy's or the site's.
+	MayResend bool
 }
 
 // Sender sends every request that goes to a site. It is safe for concurrent use.
@@ -89,12 +95,13 @@ type Sender struct {
 	transport transport.Sender
 	history   *ownership.History
 	checks    checkBudget
+	forms     *formMemory
 	sent      [reasons]atomic.Int64
 }
 
 // New returns a Sender that uses the transport t. Nothing else may use that transport.
-func New(t transport.Sender, history *ownership.History) *Sender {
-	return &Sender{transport: t, history: history}
+func New(t transport.Sender, history *ownership.History, c clock.PassiveClock) *Sender {
+	return &Sender{transport: t, history: history, forms: newFormMemory(c)}
 }
 
 // SetReplicas sets the number of gateways, which the operator states in its response to a report.
@@ -119,7 +126,14 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 		o.Attempt.User = &observedUser{User: o.Attempt.User, observer: observer, perGB: o.Exit.Proxy().PerGB}
 	}
 
-	resp, fault := s.roundTrip(ctx, &o)
+	var resp *message.Response
+	var fault *transport.Fault
+	if hasTwoForms(&o) {
+		resp, fault = s.sendInEitherForm(ctx, &o)
+	} else {
+		resp, fault = s.roundTrip(ctx, &o)
+	}
+
 	if cost := exits.FeeOf(o.Exit).Settle(fault); cost > 0 && isObserved {
 		observer.AddCost(cost)
 	}
@@ -129,7 +143,7 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 // roundTrip sends the request through the transport. It returns an error response of the proxy's
 // vendor as a fault.
 func (s *Sender) roundTrip(ctx context.Context, o *Order) (*message.Response, *transport.Fault) {
-	req := withVendorsFields(o.Request, o.Exit.Proxy())
+	req := withVendorsFields(inForm(o.Request, o.Attempt.Form), o.Exit.Proxy())
 	resp, fault := s.transport.RoundTrip(ctx, req, o.Attempt)
 	if o.Attempt.OpenedAhead {
 		o.Exit.UsedAhead(fault)
@@ -207,7 +221,7 @@ func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reaso
 			exit.Connected(a)
 		}
 		// A further call counts as a retry, because the transport repeats a request that the site
-		// has not processed.
+		// has not processed, or the request is sent in its other form.
 		reason = reason.Again()
 	}
 }

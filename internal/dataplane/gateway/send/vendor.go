@@ -32,7 +32,7 @@ func withVendorsFields(req *message.Request, p *gatewayapi.Proxy) *message.Reque
 // response inside a tunnel, and otherwise nil. Outside tunnels, the transport finds such errors.
 func vendorsError(o *Order, resp *message.Response) *proxyspec.VendorError {
 	p := o.Exit.Proxy()
-	if resp.Status < http.StatusBadRequest || o.Request.Inside == message.NoTunnel ||
+	if resp.Status < http.StatusBadRequest || !o.Attempt.Tunnels(o.Request) ||
 		!p.Rotating.ReadsTunnels(p.SiteCA, p.PerRequest) {
 		return nil
 	}

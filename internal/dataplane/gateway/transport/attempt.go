@@ -108,6 +108,9 @@ type Attempt struct {
 	// Filter allows fetching a missing intermediate certificate, after which the connect timeout
 	// starts again. If Filter is nil, only intermediates that are known already are used.
 	Filter Filter
+	// Form may differ from ClientsForm only for an http:// URL and an HTTP proxy. For Plain, the
+	// request's Target must be an absolute URL.
+	Form Form
 
 	// Connected, unless it is nil, is called right before the request is sent, and when a tunnel is
 	// open. It may abort the request with Stream.Cut.
@@ -129,6 +132,9 @@ type Attempt struct {
 	// ExpectsRefusal says that the proxy probably forbids the destination, so that a refused tunnel
 	// is no reason to close unused connections and to connect again.
 	ExpectsRefusal bool
+	// HiddenSend is set by package send. It says that the site may have got the request once more
+	// than the response or the fault shows, because both forms were tried.
+	HiddenSend bool
 
 	idle *idleConnections
 	key  idleKey

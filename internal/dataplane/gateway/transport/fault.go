@@ -34,6 +34,8 @@ type Fault struct {
 	Unpaid bool
 	// Status is the proxy's status if the cause is TunnelRefused.
 	Status int
+	// Marked says that the cause is TunnelRefused, and that the proxy's response satisfies IsMarked.
+	Marked bool
 	// Vendor is the vendor's error if the cause is Explained.
 	Vendor *proxyspec.VendorError
 	// vague says that a proxy has refused a tunnel without indicating that the site is the cause.
@@ -156,6 +158,9 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = TunnelRefused
 		f.Status = refused.Status
 		f.vague = refused.Vague()
+		if response := upstream.ResponseOf(err); response != nil {
+			f.Marked = IsMarked(response)
+		}
 	case wire.IsTimeout(err):
 		f.Cause = TimedOut
 	case a.Reused && errors.Is(err, http1.ErrNoStatusLine):

@@ -55,6 +55,9 @@ func keyOf(req *message.Request, r *Route, viaTunnel bool) idleKey {
 		key.inside = req.Inside
 		key.trust = r.Trust
 	}
+	if viaTunnel && req.Inside == message.NoTunnel {
+		key.inside = message.PlainTunnel
+	}
 	return key
 }
 

@@ -214,7 +214,7 @@ func (o opening) end(opened bool) {
 // makeFor closes unused connections if f may mean that the proxy or its account is full, and
 // reports whether to connect again. It blocks for the pause before that retry.
 func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f *Fault) bool {
-	if a.refusals.count == len(refusalPauses) || !mayBeFull(req, f) || a.User.WasCut() || ctx.Err() != nil {
+	if a.refusals.count == len(refusalPauses) || !mayBeFull(f, a.Tunnels(req)) || a.User.WasCut() || ctx.Err() != nil {
 		return false
 	}
 	if a.ExpectsRefusal && f.Cause == TunnelRefused {
@@ -283,10 +283,10 @@ func (r *room) refusedPlain(a *Attempt) {
 }
 
 // mayBeFull reports whether a proxy with too many connections can have caused f.
-func mayBeFull(req *message.Request, f *Fault) bool {
+func mayBeFull(f *Fault, viaTunnel bool) bool {
 	// Without a tunnel, an HTTP proxy can refuse only after the request has been sent to it, so a
 	// plain request that was sent may still have got no further than the proxy.
-	askedOnlyProxy := f.Progress < Sent || f.Progress == Sent && req.Inside == message.NoTunnel && !f.SOCKS
+	askedOnlyProxy := f.Progress < Sent || f.Progress == Sent && !viaTunnel
 	return askedOnlyProxy && !f.Reused && (f.Cause == Closed || f.Cause == Rejected || f.vague)
 }
 

@@ -18,16 +18,13 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
-	"net/http"
 	"net/netip"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
@@ -122,8 +119,8 @@ func (t *Transport) Close() {
 // and returns soon after ctx ends or the stream is cut. The attempt a must not change until the
 // response's body is closed.
 func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Attempt) (*message.Response, *Fault) {
-	// An HTTP proxy gets a plain request as it is. Everything else needs a tunnel.
-	viaTunnel := req.IsTunnel() || req.Inside != message.NoTunnel || a.Proxy.Scheme == proxyspec.SOCKS5
+	viaTunnel := a.Tunnels(req)
+	a.progress = Dialing
 	a.idle = t.idle
 	a.key = keyOf(req, &a.Route, viaTunnel)
 	a.key.pool = a.TakeFrom
@@ -292,31 +289,5 @@ func (x *exchange) Keep(conn *wire.Conn) {
 	}
 }
 
-// No standard assigns the statuses in this range, and proxies use them for their own errors.
-const (
-	firstProxyStatus = 590
-	lastProxyStatus  = 599
-)
-
-// IsProxysError reports whether an HTTP proxy has marked the response to a plain request as its
-// own, because it could not reach the site.
-func (r *Route) IsProxysError(req *message.Request, response *message.Head) bool {
-	if r.IsSurelySites(req, response) || response.Status < http.StatusInternalServerError {
-		return false
-	}
-	if response.Status >= firstProxyStatus && response.Status <= lastProxyStatus {
-		return true
-	}
-	status := response.Find("Proxy-Status")
-	return status != nil && strings.Contains(status.Value, "error=") || response.Find("X-Squid-Error") != nil
-}
-
 // IsFailedLookup reports whether a proxy's own error page says that it has not found the site's address.
 func IsFailedLookup(response *message.Head) bool { return upstream.SaysUnresolved(response) }
-
-// IsSurelySites reports whether the response to req is certainly from the site and not from the
-// proxy. Outside a tunnel, an error status can come from the proxy.
-func (r *Route) IsSurelySites(req *message.Request, response *message.Head) bool {
-	return req.Inside != message.NoTunnel || r.Proxy.Scheme == proxyspec.SOCKS5 ||
-		response.Status < http.StatusBadRequest
-}

@@ -87,6 +87,8 @@ func (t *RoundTrip) run(ctx context.Context) {
 		Attempt: &t.Attempt,
 		Page:    t.request.Path,
 		Overlap: plan.Overlap,
+
+		MayResend: plan.MayResend && !t.duplicate,
 	}
 	if t.duplicate {
 		order.Reason = plan.Reason.Beside()

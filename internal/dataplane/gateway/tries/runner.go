@@ -54,6 +54,8 @@ type Plan struct {
 	Patience time.Duration
 	// Repeatable says that the request is sent again if a short body breaks off.
 	Repeatable bool
+	// MayResend is as in send.Order. It applies only to a try that is the first to send the request.
+	MayResend bool
 	// Holds says that longer bodies are held back too, so that the request can be sent again if
 	// they break off.
 	Holds bool
