@@ -27,6 +27,7 @@ func plainRows() []row {
 		},
 		{name: "407", proxy: answers("407"), want: v1alpha1.ReasonProxyAuthFailed, says: "rejected the credentials"},
 		{name: "403 may be the proxy's own", proxy: answers("403"), want: unexpected, says: "403"},
+		{name: "405 may be the proxy's own", proxy: answers("405"), want: unexpected, says: "may accept only CONNECT"},
 		{name: "502 may be the proxy's own", proxy: answers("502"), want: unexpected, says: "502 Bad Gateway"},
 		{name: "redirect", proxy: answers("302"), want: unexpected, says: "302"},
 		{name: "portal page", proxy: says(found + "\r\nPlease log in"), want: unexpected, says: "200 OK, expected 204"},

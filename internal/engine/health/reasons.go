@@ -338,6 +338,9 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 		f.message += accountHint(status)
 		f.unpaid = status == http.StatusPaymentRequired
 	}
+	if !inTunnel && status == http.StatusMethodNotAllowed {
+		f.message += "; the proxy may accept only CONNECT, so probe it with an https:// URL"
+	}
 	return f
 }
 
