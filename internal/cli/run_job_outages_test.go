@@ -89,7 +89,7 @@ func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
 		unbanned.failOnce(t, r, "unbanned.test")
 		r.must(t, "unban", "--target", "unbanned.test")
 		eventually.True(t, "a true 404 is no loss", func() bool {
-			return r.run(t, "curl -s https://unbanned.test/3", "--attr", "plan=free", "--max-lost", "0").ExitCode == 0
+			return r.run(t, "curl -s https://unbanned.test/3", "--attr", "plan=free").Lost.Count == 0
 		})
 	})
 	t.Run("a connection is closed without a response", func(t *testing.T) {

@@ -69,6 +69,8 @@ const jobObjects = `
 {apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: ours}, spec: {hosts: [%[2]s]}}
 ---
 {apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: one-try}, spec: {hosts: [one-try.test], maxTries: 1, learning: Disabled}}
+---
+{apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: opaque}, spec: {hosts: [opaque.test], passthrough: true}}
 `
 
 // jobRig has HTTPS sites behind a proxy, and runs epx in processes of its own.
@@ -114,7 +116,9 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 	}
 	spec := fmt.Sprintf(`mode: External, endpoint: {host: 127.0.0.1, port: %d}, healthCheck: {url: "http://probe.test/"}`,
 		servers.Port(proxy))
-	ours := slices.DeleteFunc(hosts, func(host string) bool { return strings.HasSuffix(host, "one-try.test") })
+	ours := slices.DeleteFunc(hosts, func(host string) bool {
+		return strings.HasSuffix(host, "one-try.test") || host == "opaque.test"
+	})
 	objects := writeFile(t, r.dir, "objects.yaml", fmt.Sprintf(jobObjects, spec, strings.Join(ours, ", ")))
 	r.inputs = []string{"-f", objects, "--site-ca-file", writeFile(t, r.dir, "sites.crt", string(signed.PEM))}
 	return r

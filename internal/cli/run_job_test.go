@@ -152,6 +152,18 @@ func TestRunJob_SaysThatACleanShutdownWasAnInterruption(t *testing.T) {
 	}
 }
 
+func TestRunJob_ExitsWithTheSignalThatHasInterruptedIt(t *testing.T) {
+	for _, limit := range []string{"--max-lost=0", "--min-pages=1"} {
+		t.Run(limit, func(t *testing.T) {
+			code, notes, d := runJob(t, withBadLinks, limit, "--", "sh", "-c",
+				"curl -s "+loginSite+"/page; trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
+			if code != terminated || *d.CommandExitCode != 0 || d.Outcome != summary.Interrupted {
+				t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
+			}
+		})
+	}
+}
+
 func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 	var pages atomic.Int64
 	banning := func(r *http.Request) int {

@@ -84,6 +84,8 @@ func jobSites() map[string]http.HandlerFunc {
 			}
 		},
 		"app.test": respondWithStatus, "moved.test": respondWithRedirects, "looping.test": loopingSite(),
+		"login.test": respondWithLogin, "events.test": respondWithEvents, "files.test": respondWithFile,
+		"opaque.test": respondWithStatus, "store.test": respondWithStatus,
 		"private.test": func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/robots.txt" {
 				w.WriteHeader(http.StatusForbidden)
@@ -125,9 +127,6 @@ func jobCases() map[string]jobCase {
 			script: "curl -s --proxy-anyauth https://shop.test/",
 			flags:  "--max-lost 0 --min-pages 1", counts: "1 0 0",
 		},
-		"nothing to do": {
-			script: "true", flags: "--max-lost 0", counts: "0 0 0", says: "without using the gateway",
-		},
 		"a direct connection": {
 			script: "true", flags: "--max-lost 0 --min-pages 1", code: lost, counts: "0 0 0",
 			says: "has got 0 pages through the gateway, and --min-pages is 1",
@@ -148,10 +147,10 @@ func jobCases() map[string]jobCase {
 			flags:  "--give-up-after 1s", plan: "paid", code: exit.GaveUp, counts: `0 1 [01]`,
 		},
 		"nothing but 4xx": {
-			script: "curl -s 'https://shop.test/{robots.txt,a?status=400,b?status=404,c?status=406}'",
+			script: "curl -s 'https://shop.test/{a?status=400,b?status=404,c?status=406}'",
 			flags:  "--max-lost 0 --min-pages 2",
-			code:   lost, counts: "4 0 0",
-			says: "(?s)3 of the pages had a 4xx status.*1 page through the gateway apart from 3 with a 4xx status",
+			code:   lost, counts: "1 0 0",
+			says: "(?s)1 of the pages had a 4xx status.*0 pages through the gateway apart from 3 with a 4xx status, and",
 		},
 		"a forbidden robots.txt": {
 			script: "curl -s 'https://private.test/{robots.txt,a,b}'",
@@ -200,6 +199,7 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	serve := r.serve(t)
 	tests := withEitherGateway(r, jobCases())
 	maps.Copy(tests, withEitherGateway(r, redirectCases()))
+	maps.Copy(tests, withEitherGateway(r, ruinedCases()))
 	if !tier.All() { // Each further gateway takes long to start, and only logins reach the two kinds in different ways.
 		maps.DeleteFunc(tests, func(name string, _ func(*testing.T)) bool {
 			return strings.HasSuffix(name, "own gateway") && !strings.HasPrefix(name, "no proxy password")

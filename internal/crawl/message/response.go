@@ -28,10 +28,16 @@ type Response struct {
 // for concurrent use and does not block.
 type TunnelMeter interface{ Moved(up, down int) }
 
+// IsEventStream reports whether the body consists of server-sent events.
+func (r *Response) IsEventStream() bool {
+	f := r.Find("Content-Type")
+	return f != nil && strings.HasPrefix(f.Value, "text/event-stream")
+}
+
 // Peek returns the beginning of the body. It waits up to a second for limit bytes, unless the
 // response is a stream of events.
 func (r *Response) Peek(limit int) Prefix {
-	if f := r.Find("Content-Type"); f != nil && strings.HasPrefix(f.Value, "text/event-stream") {
+	if r.IsEventStream() {
 		return r.Body.Peek(limit, 0)
 	}
 	return r.Body.Peek(limit, peekTime)

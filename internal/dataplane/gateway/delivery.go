@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"context"
 	"net/http"
+	"sync"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -26,6 +28,10 @@ type delivery struct {
 	req *pipeline.Request
 	// length is the length of the body according to the response's head.
 	length int64
+	// appended counts the bytes of content, if the body passes through this sink.
+	appended int64
+	// isEventStream says that the body has no end, so that its client must close it.
+	isEventStream bool
 	// pending says that the sink has not yet flushed the head or some of the content.
 	pending bool
 	// problem is the error code with which the request ends, or empty if the client has the whole body.
@@ -42,6 +48,8 @@ func (g *Gateway) watchDelivery(req *pipeline.Request, resp *message.Response) {
 		length:  resp.Length,
 		pending: true,
 		problem: gatewayapi.CodeClientLeft,
+
+		isEventStream: resp.IsEventStream(),
 	}
 }
 
@@ -51,6 +59,10 @@ func (d *delivery) Stream(sink message.Sink) error {
 	if d.req.Inspected && d.length <= largeBody {
 		d.Sink = sink
 		sink = d
+	}
+
+	if d.isEventStream && d.req.Inspected && d.req.Tracked != nil && d.req.LastTry != nil {
+		defer d.watchClient()()
 	}
 
 	mayWantPart := d.length > largeBody || d.req.Record.Ending.Status == http.StatusPartialContent
@@ -67,10 +79,31 @@ func (d *delivery) Stream(sink message.Sink) error {
 		}
 	}
 
-	if d.problem == gatewayapi.CodeClientLeft && getsPart && d.leftOnPurpose() {
+	hasEvents := d.isEventStream && d.appended > 0
+	if d.problem == gatewayapi.CodeClientLeft && (hasEvents || getsPart && d.leftOnPurpose()) {
 		d.problem = ""
 	}
 	return err
+}
+
+// watchClient cuts the try once the client has left, until stop is called. Otherwise only a further
+// event would show that, and the client's epx run would end without the outcome.
+func (d *delivery) watchClient() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for c := d.g.o.Clock; timing.Wait(ctx, c, nil, c.Now().Add(timing.Recheck)); {
+			if d.req.Client.Left() {
+				d.req.LastTry.Cut()
+				return
+			}
+		}
+	})
+
+	return func() {
+		cancel()
+		watching.Wait()
+	}
 }
 
 // leftOnPurpose reports whether a client that has closed a download early already has all that it
@@ -84,6 +117,7 @@ func (d *delivery) leftOnPurpose() bool {
 // Append implements message.Sink.
 func (d *delivery) Append(content []byte) {
 	d.pending = true
+	d.appended += int64(len(content))
 	d.Sink.Append(content)
 }
 
@@ -114,6 +148,7 @@ func (d *delivery) wasPrompt() bool {
 // Close implements message.Body.
 func (d *delivery) Close() {
 	d.Body.Close()
+	d.req.Tracked.Delivered(max(d.length, d.appended))
 	if d.problem != "" {
 		d.req.Record.FailBody(d.problem)
 		d.req.Record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: d.problem}

@@ -44,18 +44,17 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	}
 	d.CommandExitCode = new(d.ExitCode)
 
-	var uncounted uncountedPages
 	d.Counts.Pages = w.losses.Pages()
-	d.Counts.ClientErrors, uncounted.clientErrors = w.losses.ClientErrors()
-	d.Counts.Redirects, uncounted.redirects = w.losses.Redirects()
+	d.Counts.ClientErrors = w.losses.ClientErrors()
+	d.Counts.Redirects = w.losses.Redirects()
 
-	shortfall, reason := o.job.shortfall(d, uncounted)
+	shortfall, reason := o.shortfall(d, w.losses.Yield())
 	switch {
 	case w.gaveUp.Load():
 		d.Outcome = summary.GaveUp
 	case w.budgetSpent:
 		d.Outcome = summary.BudgetSpent
-	case w.signaled.Load() != nil:
+	case w.interruption != 0:
 		d.Outcome = summary.Interrupted
 	case d.ExitCode != 0:
 		d.Outcome = summary.Failed
@@ -75,49 +74,12 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	case d.Outcome == summary.BudgetSpent:
 		d.ExitCode = exit.BudgetSpent
 		fmt.Fprintf(notes, "epx: the run has reached its --budget, %s, so the crawl may be incomplete\n", o.describeBudget())
+	case d.Outcome == summary.Interrupted && (o.given("max-lost") || o.given("min-pages")):
+		d.ExitCode = exit.BySignal + int(w.interruption)
 	case d.ExitCode == 0 && shortfall != "":
 		d.ExitCode = exit.TooManyLost
 		fmt.Fprintln(notes, "epx: the run has failed, because", reason)
 	}
-}
-
-// uncountedPages says how many of the summary's pages do not count for --min-pages, by the reason.
-type uncountedPages struct {
-	clientErrors int64
-	redirects    int64
-}
-
-// clause returns the words that follow the number of the pages that do count, or "".
-func (u uncountedPages) clause() string {
-	var kinds []string
-	if u.clientErrors > 0 {
-		kinds = append(kinds, fmt.Sprintf("%d with a 4xx status", u.clientErrors))
-	}
-	if u.redirects > 0 {
-		kinds = append(kinds, output.Counted(int(u.redirects), "redirect", "redirects"))
-	}
-
-	if len(kinds) == 0 {
-		return ""
-	}
-	return " apart from " + strings.Join(kinds, " and ")
-}
-
-// shortfall returns "" if the crawl meets the limits of the flags.
-func (j *jobFlags) shortfall(d *summary.Document, uncounted uncountedPages) (_ summary.Outcome, reason string) {
-	pages := max(d.Counts.Pages-uncounted.clientErrors-uncounted.redirects, 0)
-	switch {
-	case j.maxLost.IsExceededBy(&d.Lost):
-		return summary.TooManyLost, fmt.Sprintf("--max-lost is %s", &j.maxLost)
-	case j.maxLost.IsSet() && d.Incomplete:
-		return summary.TooManyLost, "--max-lost cannot be checked without all of its requests"
-	case pages < j.minPages && d.Incomplete:
-		return summary.TooFewPages, "--min-pages cannot be checked without all of its requests"
-	case pages < j.minPages:
-		got := output.Counted(int(pages), "page", "pages") + " through the gateway" + uncounted.clause()
-		return summary.TooFewPages, fmt.Sprintf("it has got %s, and --min-pages is %d", got, j.minPages)
-	}
-	return "", ""
 }
 
 // publish writes and prints the summary for scripts, and returns the error with which epx ends.

@@ -1,11 +1,13 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/signal"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -25,7 +27,10 @@ type watch struct {
 	monitor monitor.Monitor
 	// signaled is when the command was last told to stop, or nil.
 	signaled atomic.Pointer[time.Time]
-	losses   *losses.Ledger
+	// interruption is the first SIGINT or SIGTERM that this process has got, or 0. It is set once
+	// the watch has stopped.
+	interruption syscall.Signal
+	losses       *losses.Ledger
 	// orders has the signals with which the command is stopped.
 	orders chan os.Signal
 	gaveUp atomic.Bool
@@ -75,7 +80,7 @@ func (w *watch) stopping() bool {
 func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation, from source) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	child.SurviveClosedPipes()
-	go w.noteSignals(ctx)
+	stopNoting := w.noteSignals()
 	progress := func() losses.Progress {
 		p, state := w.losses.Progress(), from.scope.State()
 		p.Waiting = state.Waiting
@@ -113,6 +118,7 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 	return func() {
 		cancel()
 		stopMonitor()
+		stopNoting()
 	}
 }
 
@@ -155,17 +161,23 @@ func (w *watch) stopCommand(ctx context.Context, sending func()) {
 	}
 }
 
-func (w *watch) noteSignals(ctx context.Context) {
+// noteSignals notes each signal that arrives before stop is called. A command can end on a signal to
+// its process group before this process has handled that.
+func (w *watch) noteSignals() (stop func()) {
 	signals := make(chan os.Signal, 1)
 	child.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	defer signal.Stop(signals)
-
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-signals:
+	var noting sync.WaitGroup
+	noting.Go(func() {
+		for s := range signals {
 			w.signaled.Store(new(time.Now()))
+			number, _ := s.(syscall.Signal)
+			w.interruption = cmp.Or(w.interruption, number)
 		}
+	})
+
+	return func() {
+		signal.Stop(signals)
+		close(signals)
+		noting.Wait()
 	}
 }

@@ -60,7 +60,7 @@ func InvalidParameter(key, problem string) *message.Failure {
 }
 
 // Prohibited is the response to a request for an internal destination that is not allowed.
-var Prohibited = of(http.StatusForbidden, "destination_prohibited",
+var Prohibited = of(http.StatusForbidden, gatewayapi.CodeDestinationProhibited,
 	"the destination is a local or private address that --allow-destinations does not allow")
 
 // HostNotAllowed is the response to a request for a host that the client's token does not allow.

@@ -58,6 +58,8 @@ type Ledger struct {
 	unknown  []Copies
 	heads    heads
 	statuses statuses
+	hosts    hosts
+	content  content
 	// redirects counts the site's responses that were redirects, whether or not they are pages.
 	redirects int64
 }
@@ -100,8 +102,11 @@ type Copies struct {
 
 // NewLedger returns an empty Ledger.
 func NewLedger() *Ledger {
+	seed := maphash.MakeSeed()
 	return &Ledger{
-		seed:     maphash.MakeSeed(),
+		seed:     seed,
+		hosts:    hosts{crawled: map[uint64]struct{}{}, surplus: map[string]int64{}},
+		content:  content{seed: seed, paths: map[uint64]struct{}{}, targets: map[uint64]target{}},
 		heads:    heads{pages: map[uint64]headPages{}},
 		statuses: statuses{serving: map[uint64]struct{}{}, doubtful: map[uint64]int64{}},
 		lost:     newList(bounds{listed: MaxListed, listedBytes: MaxListedBytes, unlisted: maxUnlisted}),
@@ -136,6 +141,7 @@ func (l *Ledger) Add(o Outcome) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	l.hosts.add(&o, l.keyOfHost(o.Host))
 	if isRedirect(o.Status) {
 		l.redirects++
 	}
@@ -167,7 +173,10 @@ func (l *Ledger) Add(o Outcome) {
 }
 
 func (l *Ledger) addPage(o *Outcome, key uint64) {
-	counts := statusCountsOf(o.Status, o.Rule, 1)
+	_, hasOnlyUploads := l.hosts.surplus[o.Host]
+	l.content.add(o, hasOnlyUploads)
+
+	counts := statusCountsOf(o.countedStatus(), o.Rule, 1)
 	l.pages++
 	l.statuses.add(l.keyOfHost(o.Host), counts)
 	if o.Method == http.MethodHead {
@@ -233,7 +242,7 @@ func (l *Ledger) Progress() Progress {
 	defer l.mu.Unlock()
 	// The count of pages can be negative for a moment, because Revoke can be called for a response
 	// that has not ended yet.
-	return Progress{Pages: max(l.pages, 0), Failures: l.failures}
+	return Progress{Pages: max(l.pages-l.statuses.total.rejected, 0), Failures: l.failures}
 }
 
 // Pages returns the number of pages that the client has got. It leaves out a HEAD that was followed
@@ -245,7 +254,9 @@ func (l *Ledger) Pages() int64 {
 	return l.pagesLocked()
 }
 
-func (l *Ledger) pagesLocked() int64 { return max(l.pages-l.heads.replaced, 0) }
+func (l *Ledger) pagesLocked() int64 {
+	return max(l.pages-l.heads.replaced-l.statuses.total.rejected, 0)
+}
 
 // UnknownPages returns the unknown block pages whose copies count as lost.
 func (l *Ledger) UnknownPages() []Copies {

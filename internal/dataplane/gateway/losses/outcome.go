@@ -23,6 +23,15 @@ type Outcome struct {
 	gatewayapi.Ending
 	// RedirectsToItself says that the response was a redirect to the URL of the request.
 	RedirectsToItself bool `json:"redirectsToItself,omitzero"`
+	// RedirectsTo is the URL to which the response was a redirect, or empty. It lacks a query that
+	// names the request's own path, as that of a login does.
+	RedirectsTo string `json:"redirectsTo,omitzero"`
+	// HasRange says that the request has asked for a range.
+	HasRange bool `json:"hasRange,omitzero"`
+	// Sent and Received are the sizes in bytes of the bodies of an upload and of its response. They
+	// are 0 for other requests.
+	Sent     int64 `json:"sent,omitzero"`
+	Received int64 `json:"received,omitzero"`
 	// Overtaken says that the request has failed, but that an identical request has succeeded since
 	// this request began.
 	Overtaken bool `json:"overtaken,omitzero"`
@@ -86,7 +95,8 @@ type Verdict uint8
 
 // These are the ways in which a finished request can count: as a page, as a loss or as neither.
 const (
-	// Page is for the site's real response. A 404 is a real response too.
+	// Page is for the site's real response. A 404 is a real response too. So is a 400, which the
+	// Ledger then leaves out of the pages for its status.
 	Page Verdict = iota
 	// Lost is for a failure that counts against --max-lost.
 	Lost
@@ -143,8 +153,17 @@ func (o *Outcome) isForRobotsFile() bool {
 // showsServingHost reports whether the host has sent some content. robots.txt does not count,
 // because a broken application often still serves that file.
 func (o *Outcome) showsServingHost() bool {
-	hasContent := o.Status/100 == 2 || o.Status == http.StatusNotModified
+	hasContent := o.Status/100 == 2 || o.countedStatus() == http.StatusNotModified
 	return hasContent && !o.HasFailed() && o.Unknown == nil && !o.isForRobotsFile()
+}
+
+// countedStatus returns the status as which the response counts. A client that resumes a whole file
+// gets 416, which confirms its copy as a 304 does. Some sites block other requests with that status.
+func (o *Outcome) countedStatus() int {
+	if o.HasRange && o.Status == http.StatusRequestedRangeNotSatisfiable {
+		return http.StatusNotModified
+	}
+	return o.Status
 }
 
 // HasFailed reports whether the client lacks the site's real response.

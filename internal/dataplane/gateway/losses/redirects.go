@@ -12,13 +12,22 @@ import (
 // isRedirect is false for 304, which confirms a page that the client already has.
 func isRedirect(status int) bool { return status/100 == 3 && status != http.StatusNotModified }
 
-// NoteRedirect sets o.RedirectsToItself from the head of the site's response.
+// NoteRedirect sets o.RedirectsToItself and o.RedirectsTo from the head of the site's response.
 func (o *Outcome) NoteRedirect(resp *message.Head) {
 	if !isRedirect(resp.Status) {
 		return
 	}
-	if location := resp.Find("Location"); location != nil {
-		o.RedirectsToItself = leadsBack(o.URL, location.Value)
+	location := resp.Find("Location")
+	if location == nil {
+		return
+	}
+
+	if from, to, ok := resolve(o.URL, location.Value); ok {
+		o.RedirectsToItself = from == to
+		o.RedirectsTo = to.scheme + "://" + to.address + "/" + to.path
+		if to.hasQuery && !to.namesPath(from.path) {
+			o.RedirectsTo += "?" + to.query
+		}
 	}
 }
 
@@ -28,19 +37,19 @@ func (o *Outcome) isSentBack() bool {
 	return o.RedirectsToItself && o.Method == http.MethodGet && !site.IsOwnRule(o.Rule)
 }
 
-// leadsBack reports whether a client that follows location would ask for the URL from again. from
-// is a result of URLOf.
-func leadsBack(from, location string) bool {
-	base, err := parseVerbatim(from)
+// resolve returns the parts of requested, which is a result of URLOf, and of the URL that a client
+// asks for if it follows location.
+func resolve(requested, location string) (from, to urlParts, ok bool) {
+	base, err := parseVerbatim(requested)
 	if err != nil {
-		return false
+		return from, to, false
 	}
 	reference, err := parseVerbatim(escape(location))
 	if err != nil {
-		return false
+		return from, to, false
 	}
 
-	return partsOf(base) == partsOf(base.ResolveReference(reference))
+	return partsOf(base), partsOf(base.ResolveReference(reference)), true
 }
 
 // parseVerbatim parses a URL without decoding or encoding any of it. A site can redirect /%7Ea to
@@ -68,8 +77,14 @@ func partsOf(u *url.URL) urlParts {
 	return urlParts{
 		scheme:   u.Scheme,
 		address:  strings.TrimSuffix(host, defaultPort),
-		path:     strings.TrimPrefix(u.Path, "/"), // An empty path means "/".
-		query:    u.RawQuery,
+		path:     strings.TrimPrefix(u.Path, "/"),            // An empty path means "/".
+		query:    strings.ReplaceAll(u.RawQuery, "%25", "%"), // This undoes parseVerbatim.
 		hasQuery: u.ForceQuery || u.RawQuery != "",
 	}
+}
+
+// namesPath reports whether the query contains path, which lacks its first slash.
+func (u urlParts) namesPath(path string) bool {
+	decoded, _ := url.PathUnescape(u.query)
+	return path != "" && strings.Contains(decoded, "/"+path)
 }

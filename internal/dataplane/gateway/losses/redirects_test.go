@@ -81,7 +81,7 @@ func TestLedger_CountsRedirects(t *testing.T) {
 			l.Add(o)
 		}
 
-		redirects, uncounted := l.Redirects()
+		redirects, uncounted := l.Redirects(), l.Yield().Redirects
 		got := fmt.Sprint(l.Pages(), redirects, uncounted, l.Report().Count)
 		if want := fmt.Sprint(c.pages, c.redirects, c.uncounted, c.lost); got != want {
 			t.Errorf("%s: the pages, redirects, uncounted pages and losses are %s, want %s", name, got, want)
@@ -94,7 +94,7 @@ func TestLedger_ARedirectThatIsAnUnknownBlockPageIsSubtractedOnce(t *testing.T) 
 	l.Add(response("a", "/", 200))
 	l.Add(redirect("/b", "/blocked"))
 	l.Revoke(Copies{UnknownPage: UnknownPage{Host: "a", Status: 302}, Responses: 1})
-	if _, uncounted := l.Redirects(); l.Pages() != 1 || uncounted != 0 {
+	if uncounted := l.Yield().Redirects; l.Pages() != 1 || uncounted != 0 {
 		t.Errorf("of %d pages, %d do not count", l.Pages(), uncounted)
 	}
 }

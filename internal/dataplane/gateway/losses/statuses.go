@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// maxHosts bounds each of the two maps of hosts in the type statuses. The 404s of a host beyond
-// that bound count as pages for --min-pages.
+// maxHosts bounds each map of hosts. The 404s of a host beyond that bound count as pages for
+// --min-pages.
 const maxHosts = 100_000
 
 // statusCounts counts the pages with a status that can keep them from counting for --min-pages.
@@ -17,8 +17,8 @@ type statusCounts struct {
 	// missing counts the pages with the status 404 or 410, except pages that a Site's rule has
 	// accepted.
 	missing int64
-	// rejected counts the pages with a 4xx status other than 404 and 410, except pages that a
-	// Site's rule has accepted.
+	// rejected counts the responses with a 4xx status other than 404 and 410, except those that a
+	// Site's rule has accepted. They are no pages, so clientErrors leaves them out.
 	rejected int64
 	// redirects counts the pages with a 3xx status other than 304.
 	redirects int64
@@ -41,7 +41,7 @@ func statusCountsOf(status int, rule string, pages int64) statusCounts {
 	case status == http.StatusNotFound, status == http.StatusGone:
 		return statusCounts{clientErrors: pages, missing: pages}
 	}
-	return statusCounts{clientErrors: pages, rejected: pages}
+	return statusCounts{rejected: pages}
 }
 
 func isClientError(status int) bool { return status/100 == 4 }
@@ -89,27 +89,24 @@ func (s *statuses) markServing(host uint64) {
 	}
 }
 
-func (s *statuses) uncountedClientErrors() int64 {
-	pages := s.total.rejected
+// doubtfulPages counts the responses with 404 or 410 of the hosts that have served nothing.
+func (s *statuses) doubtfulPages() (pages int64) {
 	for _, missing := range s.doubtful {
 		pages += max(missing, 0)
 	}
 	return pages
 }
 
-// ClientErrors returns how many of the pages that Pages counts had a 4xx status, and how many of
-// those 4xx pages do not count for --min-pages.
-func (l *Ledger) ClientErrors() (all, uncounted int64) {
+// ClientErrors returns how many of the pages that Pages counts had a 4xx status.
+func (l *Ledger) ClientErrors() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(l.statuses.total.clientErrors, 0), min(max(l.statuses.uncountedClientErrors(), 0), l.pagesLocked())
+	return max(l.statuses.total.clientErrors, 0)
 }
 
-// Redirects returns how many responses were redirects, and how many of the pages that Pages counts
-// are redirects that do not count for --min-pages.
-func (l *Ledger) Redirects() (all, uncounted int64) {
+// Redirects returns how many responses were redirects.
+func (l *Ledger) Redirects() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	total := l.statuses.total
-	return l.redirects, min(max(total.redirects-total.acceptedRedirects, 0), l.pagesLocked())
+	return l.redirects
 }

@@ -31,12 +31,15 @@ type hashedBody struct {
 	used atomic.Bool
 	// sum is the hash of the body. It is 0 until the whole body has been seen.
 	sum atomic.Uint64
+	// size counts the bytes that the last call of Stream has relayed.
+	size atomic.Int64
 }
 
 // Stream implements message.Body.
 func (b *hashedBody) Stream(to message.Sink) error {
 	b.used.Store(true)
-	sink := &hashingSink{Sink: to, sum: &b.sum}
+	b.size.Store(0)
+	sink := &hashingSink{Sink: to, body: b}
 	sink.hash.SetSeed(b.seed)
 	return b.Body.Stream(sink)
 }
@@ -62,22 +65,23 @@ func (b *hashedBody) hashUnsent() {
 	}
 }
 
-// hashingSink stores the hash of a complete body in sum. It implements message.SinkWrapper.
+// hashingSink stores the size and the hash of a body in body. It implements message.SinkWrapper.
 type hashingSink struct {
 	message.Sink
 	hash maphash.Hash
-	sum  *atomic.Uint64
+	body *hashedBody
 }
 
 // Append implements message.Sink.
 func (s *hashingSink) Append(content []byte) {
 	_, _ = s.hash.Write(content) // Writing to a hash never fails.
+	s.body.size.Add(int64(len(content)))
 	s.Sink.Append(content)
 }
 
 // End implements message.Sink.
 func (s *hashingSink) End(trailer []message.Field) {
-	s.sum.Store(s.hash.Sum64() | 1)
+	s.body.sum.Store(s.hash.Sum64() | 1)
 	s.Sink.End(trailer)
 }
 

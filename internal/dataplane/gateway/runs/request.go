@@ -44,6 +44,8 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 		URL:    losses.URLOf(m),
 		Host:   strings.Clone(host),
 		Role:   losses.RoleOf(m),
+
+		HasRange: m.Find("Range") != nil,
 	}}
 	switch body := m.Body.(type) {
 	case nil:
@@ -136,6 +138,13 @@ func (r *Request) Respond(e gatewayapi.Ending) {
 	}
 }
 
+// Delivered notes the size of the response's body. r can be nil.
+func (r *Request) Delivered(bytes int64) {
+	if r != nil && r.outcome.IsUpload() {
+		r.outcome.Received = bytes
+	}
+}
+
 // RefusedByProxy notes that a proxy has refused the tunnel for a try. r can be nil.
 func (r *Request) RefusedByProxy(status int) {
 	if r != nil {
@@ -201,6 +210,9 @@ func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
 	if r.body != nil {
 		r.outcome.Body.Hash = r.body.sum.Load()
 	}
+	if r.outcome.IsUpload() {
+		r.outcome.Sent = r.sent()
+	}
 
 	run := r.run
 	run.mu.Lock()
@@ -211,4 +223,12 @@ func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
 	run.open.end(&r.outcome, &r.overlap)
 	run.listener.Add(r.outcome)
 	r.enterLocked(uncounted)
+}
+
+// sent returns the size of the request's body.
+func (r *Request) sent() int64 {
+	if r.body != nil {
+		return max(r.outcome.Body.Length, r.body.size.Load())
+	}
+	return max(r.outcome.Body.Length, 0)
 }

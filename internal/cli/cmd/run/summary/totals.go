@@ -38,9 +38,7 @@ type Totals struct {
 
 // NewTotals returns the pages of a run without any usage.
 func NewTotals(l *losses.Ledger) Totals {
-	clientErrors, _ := l.ClientErrors()
-	redirects, _ := l.Redirects()
-	return Totals{Pages: l.Pages(), ClientErrors: clientErrors, Redirects: redirects}
+	return Totals{Pages: l.Pages(), ClientErrors: l.ClientErrors(), Redirects: l.Redirects()}
 }
 
 // TotalsOfRun takes what a shared gateway has counted for one run.

@@ -39,7 +39,8 @@ func ReadTrouble(ctx context.Context, c *client.Client) *Trouble {
 
 // suspectStatus returns the status of a normal response as text if it may be a block, and otherwise "".
 func suspectStatus(status int, rule string) string {
-	if status < http.StatusBadRequest || status == http.StatusNotFound || site.IsOwnRule(rule) {
+	isUsual := status == http.StatusNotFound || status == http.StatusRequestedRangeNotSatisfiable
+	if status < http.StatusBadRequest || isUsual || site.IsOwnRule(rule) {
 		return ""
 	}
 	return fmt.Sprint(status)

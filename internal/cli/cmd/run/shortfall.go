@@ -1,0 +1,49 @@
+package run
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+)
+
+// shortfall returns "" if the crawl meets the limits of the flags.
+func (o *Options) shortfall(d *summary.Document, got losses.Yield) (_ summary.Outcome, reason string) {
+	j := &o.job
+	switch {
+	case j.maxLost.IsExceededBy(&d.Lost):
+		return summary.TooManyLost, fmt.Sprintf("--max-lost is %s", &j.maxLost)
+	case j.maxLost.IsSet() && d.Incomplete:
+		return summary.TooManyLost, "--max-lost cannot be checked without all of its requests"
+	case got.Pages < j.minPages && d.Incomplete:
+		return summary.TooFewPages, "--min-pages cannot be checked without all of its requests"
+	case got.Pages < j.minPages:
+		return summary.TooFewPages, fmt.Sprintf("it has got %s, and --min-pages is %d", describeYield(got), j.minPages)
+	case got.Pages == 0 && j.maxLost.IsSet() && !o.given("min-pages"):
+		return summary.TooFewPages, fmt.Sprintf("it has got %s; --max-lost needs one, unless you add --min-pages 0", describeYield(got))
+	}
+	return "", ""
+}
+
+// describeYield counts the pages, and names the responses that do not count.
+func describeYield(got losses.Yield) string {
+	var kinds []string
+	add := func(has bool, kind string) {
+		if has {
+			kinds = append(kinds, kind)
+		}
+	}
+	add(got.ClientErrors > 0, fmt.Sprintf("%d with a 4xx status", got.ClientErrors))
+	add(got.Redirects > 0, output.Counted(int(got.Redirects), "redirect", "redirects"))
+	add(got.Incidental.CommonTarget, "a page to which many URLs lead")
+	add(got.Incidental.Robots, "robots.txt")
+	add(got.Incidental.Uploads, "uploads")
+
+	text := output.Counted(int(got.Pages), "page", "pages") + " through the gateway"
+	if len(kinds) > 0 {
+		text += " apart from " + strings.Join(kinds, " and ")
+	}
+	return text
+}
