@@ -4,8 +4,6 @@ package route
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"time"
 
@@ -53,7 +51,7 @@ type Flags struct {
 	Run string
 
 	wait                           *string // nil without --wait
-	target                         string
+	target, inheritedNamespace     string
 	ttl                            time.Duration
 	strict, inspect, mirror, cache bool
 }
@@ -102,7 +100,7 @@ func parseWait(text string, inspected bool) (int64, error) {
 
 // Parameters checks the flags, and returns the parameters of the user name. The namespace can be empty.
 func (r *Flags) Parameters(namespace string) ([]string, error) {
-	selector, err := r.Selector()
+	_, err := r.Selector()
 	if err != nil {
 		return nil, err
 	}
@@ -122,9 +120,7 @@ func (r *Flags) Parameters(namespace string) ([]string, error) {
 			out = append(out, fmt.Sprintf("%s=%v", key, value))
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(selector)) {
-		add(true, gatewayapi.AttributeKey(key), selector[key])
-	}
+	out = append(out, r.selectorParameters(namespace)...)
 
 	switch {
 	case r.Session == "" && (r.ttl != 0 || r.strict || r.target != ""):
@@ -139,7 +135,6 @@ func (r *Flags) Parameters(namespace string) ([]string, error) {
 		return nil, err
 	}
 
-	add(namespace != "", "namespace", namespace)
 	add(r.Session != "", "session", r.Session)
 	add(r.ttl != 0, "ttl", int64(r.ttl.Seconds()))
 	add(r.strict, "strict", true)

@@ -31,6 +31,9 @@ type Gateway struct {
 // its epx forward or epx url count too.
 const EnvRun = "EGRESS_RUN"
 
+// IsInRun reports whether the command of a run with a summary has started this process.
+func IsInRun() bool { return os.Getenv(EnvRun) != "" }
+
 var errNoGateway = exit.Unreachablef("the operator serves no gateway; it needs GATEWAY_TOKEN and an API token, which the chart's gateway.enabled provides")
 
 // Find returns the gateway of an installation, with the flags in its user name.

@@ -22,6 +22,8 @@ import (
 
 const (
 	reportInterval = 500 * time.Millisecond
+	// leastReportGap bounds the further reports that ending runs can cause.
+	leastReportGap = 50 * time.Millisecond
 	sweepInterval  = 5 * time.Minute
 )
 
@@ -52,6 +54,7 @@ func (r *reporter) run(ctx context.Context) {
 	ticker := r.clock.NewTicker(reportInterval)
 	defer ticker.Stop()
 
+	var hurried time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -61,6 +64,11 @@ func (r *reporter) run(ctx context.Context) {
 			r.report(ctx, exits.Regular)
 		case <-r.due:
 			r.report(ctx, exits.Prompt)
+		case <-r.runs.ReportDue():
+			if r.clock.Since(hurried) >= leastReportGap {
+				r.report(ctx, exits.Regular)
+				hurried = r.clock.Now()
+			}
 		case sent := <-r.requests:
 			r.report(ctx, exits.Regular)
 			close(sent)

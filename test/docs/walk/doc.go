@@ -11,7 +11,8 @@
 // In a console block, lines that begin with "$ " are commands, and the other lines are the expected
 // output. "…" matches any text within a line, or any number of lines if it is alone on its line.
 // Repeated spaces count as one. An sh block is a single command, and a text block can give its
-// expected output.
+// expected output. If that has no line that begins with "epx: ", the notes and the summary of epx run
+// are not compared.
 //
 // In a console block, a line such as 127.0.81.A matches an address of that network. Within the
 // block, the same letter means the same address, and different letters mean different addresses.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -165,9 +166,27 @@ func (st step) check(t *testing.T, sh *shell, page string) {
 	if st.want == nil {
 		return
 	}
+	if strings.Contains(st.command, "epx run") && !slices.ContainsFunc(st.want, isNote) {
+		got = withoutNotes(got)
+	}
 	if err := st.exits.match(st.want, got); err != nil {
 		t.Fatalf("%s:%d: %s: %v", page, st.line, st.command, err)
 	}
+}
+
+func isNote(line string) bool { return strings.HasPrefix(line, "epx: ") }
+
+// withoutNotes removes the lines of epx, with the remedies below them. Those are indented, but so
+// are the counts of uniq -c.
+func withoutNotes(lines []string) (kept []string) {
+	remedy := regexp.MustCompile(`^ {5,}[^ \d]`)
+	inNote := false
+	for _, line := range lines {
+		if inNote = isNote(line) || inNote && remedy.MatchString(line); !inNote {
+			kept = append(kept, line)
+		}
+	}
+	return kept
 }
 
 // environment returns a reader's environment. It puts the list of directories at the start of PATH.

@@ -104,6 +104,10 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 		countProxies:     countProxies,
 		missingCountries: func() map[string]int { return instance.MissingCountries(o.route.Attributes) },
 	}
+	// This gateway needs no ID, but a run within this one must know that it is counted here.
+	if err := os.Setenv(route.EnvRun, newRunID()); err != nil {
+		return err
+	}
 	stopWatching := w.start(ctx, o, in, from)
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
 	stopEnforcing := o.enforceBudget(ctx, instance, w)

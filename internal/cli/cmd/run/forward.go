@@ -42,7 +42,7 @@ func NewForward(f *factory.Factory) *cobra.Command {
 		Long: `Open an HTTP proxy port on loopback that adds the gateway's credentials, for
 clients such as Selenium that cannot send them. It prints its URL and runs until
 you stop it. While the gateway restarts, a new connection waits for up to eight
-seconds.
+seconds. Under epx run, it inherits --attr, --pool and --namespace.
 
 On Linux, the port serves only you and root. With --listen, and on other systems,
 it serves every user of this host.
@@ -73,6 +73,9 @@ func runForward(ctx context.Context, o *ForwardOptions) error {
 		return exit.Usagef("--listen must be a loopback address, because the port has no password")
 	}
 
+	if err := o.route.Inherit(); err != nil {
+		return err
+	}
 	g, err := route.Find(ctx, o.Installation, &o.route)
 	if err != nil {
 		return err

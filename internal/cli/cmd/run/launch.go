@@ -53,6 +53,10 @@ func (l launch) start(ctx context.Context, in *factory.Installation) (err error)
 		}
 	}
 
+	if err := l.route.Bequeath(in.Namespace()); err != nil {
+		return err
+	}
+
 	if l.route.Inspected() {
 		if err := l.setTrustVariables(); err != nil {
 			return err
@@ -114,7 +118,7 @@ func (l launch) run(ctx context.Context) error {
 	}
 
 	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)
-	summarySaysSo := l.logins != nil
+	summarySaysSo := l.stays
 	if !port.Used() && !failedToStart && !summarySaysSo {
 		fmt.Fprintln(l.Notes, unusedGateway)
 	}

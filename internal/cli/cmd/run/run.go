@@ -69,9 +69,9 @@ gateway. Add --inspect to have blocked requests retried, and to use --rate,
 --max-lost, --min-pages or --give-up-after. epx then makes common clients trust
 the gateway. Give them a timeout of 180 seconds, because requests can be queued.
 
-With --proxies, --proxy or -f, epx runs its own gateway until the command ends,
-and then prints a summary, as JSON with -o json. Otherwise it uses the gateway
-of epx serve, epx up or a cluster.
+With --proxies, --proxy or -f, epx runs its own gateway until the command ends.
+Otherwise it uses that of epx serve, epx up or a cluster. Its own gateway or
+--inspect gives a summary, as JSON with -o json.
 
 For the variables, the CA bundle, exit codes and signals, see docs/reference/epx.md.`,
 		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
@@ -112,7 +112,12 @@ func run(ctx context.Context, o *Options) error {
 	if o.metricsListen.IsValid() {
 		return exit.Usagef("--metrics-listen needs --proxies, --proxy or -f; otherwise give it to epx serve or epx up")
 	}
-	if o.isJob() {
+	if err := o.route.Inherit(); err != nil {
+		return err
+	}
+
+	// The requests of a plain run within another run count for that one.
+	if o.isJob() || o.route.Inspected() && !route.IsInRun() {
 		return runShared(ctx, o)
 	}
 	return launch{Options: o}.start(ctx, o.Installation)

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cluster"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -26,14 +25,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// runIDLength keeps the user name short, because SOCKS5 allows only 255 bytes.
-const runIDLength = 16
+// newRunID returns a short ID, because SOCKS5 allows only 255 bytes in a user name.
+func newRunID() string { return rand.Text()[:16] }
+
+// errNoReports is in the error for a gateway that has not agreed to report on a run.
+var errNoReports = errors.New("the gateway cannot report on it")
 
 // errCluster says why the gateways of a cluster cannot report on a run.
 var errCluster = errors.New("each gateway of a cluster sees only some of a run's requests; use epx serve, epx up or --proxies")
 
-// runShared runs a job through the gateway of epx serve or epx up, and says afterwards how its
-// crawl has gone.
+// runShared runs a command through the gateway of epx serve or epx up, and says afterwards how its
+// crawl has gone. If the gateway cannot tell, only a job is refused.
 func runShared(ctx context.Context, o *Options) error {
 	if _, err := o.route.Parameters(""); err != nil {
 		return err
@@ -44,15 +46,23 @@ func runShared(ctx context.Context, o *Options) error {
 
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
 	err := o.crawlShared(ctx, d)
-	if !errors.Is(err, errCluster) {
+	var note string
+	switch i := slices.IndexFunc(jobFlagNames, o.given); {
+	case errors.Is(err, errCluster) && i >= 0:
+		return o.publish(ctx, d, exit.Usagef("--%s does not work here, because %w", jobFlagNames[i], err))
+	case errors.Is(err, errCluster) && o.printsDocument():
+		note = "-o has no effect"
+	case errors.Is(err, errCluster): // That is normal there.
+	case errors.Is(err, errNoReports) && o.isJob():
+		return o.publish(ctx, d, exit.Unreachablef("the run was not started, because %w", err))
+	case errors.Is(err, errNoReports):
+		note = "this run gets no summary"
+	default:
 		return o.publish(ctx, d, err)
 	}
-	if i := slices.IndexFunc(jobFlagNames, o.given); i >= 0 {
-		return o.publish(ctx, d, exit.Usagef("--%s does not work here, because %w", jobFlagNames[i], err))
-	}
 
-	if !o.quiet {
-		fmt.Fprintln(o.Notes, "epx: -o has no effect, because", err)
+	if note != "" && !o.quiet {
+		fmt.Fprintf(o.Notes, "epx: %s, because %s\n", note, output.Printable(err.Error(), ""))
 	}
 	o.route.Run = ""
 	return launch{Options: o}.start(ctx, o.Installation)
@@ -60,10 +70,7 @@ func runShared(ctx context.Context, o *Options) error {
 
 // crawlShared is like crawl.
 func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
-	if err := child.Find(o.command[0]); err != nil {
-		return err
-	}
-	o.route.Run = rand.Text()[:runIDLength]
+	o.route.Run = newRunID()
 	g, err := route.Find(ctx, o.Installation, &o.route)
 	if err != nil {
 		return err
@@ -93,13 +100,11 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 	})
 
 	logins := portLogins{w: w}
-	err = launch{
-		Options: o,
-		gateway: g,
-		stays:   true,
-		orders:  w.orders,
-		logins:  &through.LoginWatcher{Observe: logins.observe},
-	}.start(ctx, o.Installation)
+	l := launch{Options: o, gateway: g, stays: true, orders: w.orders}
+	if o.isJob() { // Only a job needs its failed logins, whose local port slows each request.
+		l.logins = &through.LoginWatcher{Observe: logins.observe}
+	}
+	err = l.start(ctx, o.Installation)
 	stopWatching()
 	incomplete := f.finish(lasting)
 	stopChecking()
@@ -126,7 +131,8 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 	return nil
 }
 
-// beginRun returns errCluster if the gateway is one of a cluster.
+// beginRun returns errCluster if the gateway is one of a cluster, and errNoReports if it fails
+// otherwise.
 func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*follower, error) {
 	if _, _, isService := cluster.ServiceOf(g.URL.Hostname()); isService || g.API.Forwarded != nil {
 		return nil, errCluster
@@ -144,7 +150,7 @@ func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*foll
 	case isRejected && rejected.Code == runs.CodeSeveralGateways:
 		return nil, errCluster
 	case err != nil:
-		return nil, exit.Unreachablef("the gateway cannot report on this run: %w", err)
+		return nil, fmt.Errorf("%w: %w", errNoReports, err)
 	}
 	return f, nil
 }
@@ -177,8 +183,12 @@ func (o *Options) summarizeShared(
 	total := summary.TotalsOfRun(f.State().Usage, f.w.losses)
 	d.SetTotals(&total)
 	if total.Connections+total.Refused+total.Pages == 0 {
-		if !mistaken && !d.Incomplete && !f.w.stopping() {
+		switch {
+		case mistaken, d.Incomplete, f.w.stopping():
+		case o.isJob(), o.forward:
 			fmt.Fprintln(notes, unusedGateway)
+		default: // Nothing has watched the logins.
+			fmt.Fprintln(notes, unusedGateway+", or lacked the user name and the password in EGRESS_GATEWAY")
 		}
 		return
 	}

@@ -48,8 +48,7 @@ func failingProxies(f embedded.Failures) []string {
 }
 
 // summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual
-// proxies and what troubled sites have done. It puts the figures and the findings into d. A local
-// port has said already if it was not used.
+// proxies and what troubled sites have done. It puts the figures and the findings into d.
 func (o *Options) summarize(
 	ctx context.Context,
 	notes io.Writer,
@@ -102,7 +101,7 @@ func (o *Options) summarize(
 	d.SetTotals(&total)
 	d.SetFindings(&running, &found)
 	if total.Connections+total.Refused == 0 && len(trouble) == 0 {
-		if !o.forward && !mistaken && !w.stopping() {
+		if !mistaken && !w.stopping() {
 			fmt.Fprintln(notes, unusedGateway)
 		}
 		return nil

@@ -25,7 +25,8 @@ func NewURL(f *factory.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "url",
 		Short: "Print a proxy URL for any client",
-		Long:  "Print the gateway's URL with credentials. Without --session, each connection gets the next exit.",
+		Long: `Print the gateway's URL with credentials. Without --session, each connection gets
+the next exit. Under epx run, it inherits --attr, --pool and --namespace.`,
 		Example: `  curl -x "$(epx url --attr country=de)" https://shop.example/
   epx url --pool de --session cart -o json`,
 		Args: cmdline.NoArguments,
@@ -37,6 +38,9 @@ func NewURL(f *factory.Factory) *cobra.Command {
 }
 
 func runURL(ctx context.Context, o *URLOptions) error {
+	if err := o.route.Inherit(); err != nil {
+		return err
+	}
 	g, err := route.Find(ctx, o.Installation, &o.route)
 	if err != nil {
 		return err

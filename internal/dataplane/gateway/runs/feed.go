@@ -102,6 +102,15 @@ func (f *feed) take() (_ []Message, broken string) {
 	return queue, f.broken
 }
 
+// wakeIfEnded lets the last message follow at once when a client of an ended command has gone.
+func (f *feed) wakeIfEnded() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.ended.IsZero() {
+		f.wake.Send()
+	}
+}
+
 // dismisses reports whether a request that arrived at the given time must stop waiting, because the
 // command that epx run has started is stopping.
 func (f *feed) dismisses(arrived time.Time) bool {
@@ -115,8 +124,9 @@ type stream struct {
 	ctx context.Context //nolint:containedctx // It is that of the request, which lasts until the body is closed.
 	run *Run
 	// drained is when the last client of an epx run disconnected after its command had ended, or zero.
-	drained time.Time
-	closed  func()
+	drained   time.Time
+	reportDue timing.Signal
+	closed    func()
 }
 
 // Peek implements message.Body.
@@ -160,6 +170,7 @@ func (s *stream) isComplete() bool {
 		return reported.After(s.drained) || f.clock.Since(s.drained) >= endWait
 	case !s.run.hasClients() || f.clock.Since(ended) >= endWait:
 		s.drained = f.clock.Now()
+		s.reportDue.Send()
 	}
 	return false
 }

@@ -46,6 +46,8 @@ var (
 // concurrent use, and none of its methods blocks.
 type Registry struct {
 	clock clock.Clock
+	// reportDue is signalled when a run waits only for the next report.
+	reportDue timing.Signal
 
 	mu sync.Mutex
 	// runs has the epx runs of each principal by their IDs.
@@ -56,8 +58,11 @@ type Registry struct {
 
 // NewRegistry returns an empty Registry.
 func NewRegistry(c clock.Clock) *Registry {
-	return &Registry{clock: c, runs: map[string]map[string]*Run{}}
+	return &Registry{clock: c, reportDue: timing.NewSignal(), runs: map[string]map[string]*Run{}}
 }
+
+// ReportDue delivers when the end of a run waits only for the gateway's next complete report.
+func (r *Registry) ReportDue() <-chan struct{} { return r.reportDue }
 
 // Find returns the principal's run with that ID, or nil if there is none.
 func (r *Registry) Find(principal, id string) *Run {
@@ -112,7 +117,7 @@ func (r *Registry) open(ctx context.Context, principal, id string) (*message.Res
 	run := New(f)
 	run.shared = f
 	r.runs[principal][id] = run
-	body := &stream{ctx: ctx, run: run, closed: func() { r.close(principal, id) }}
+	body := &stream{ctx: ctx, run: run, reportDue: r.reportDue, closed: func() { r.close(principal, id) }}
 	return &message.Response{
 		Head: message.Head{Status: http.StatusOK, Reason: "OK", Length: message.UntilClose},
 		Body: body,

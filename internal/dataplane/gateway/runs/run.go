@@ -79,7 +79,12 @@ func (r *Run) update(change func()) {
 func (r *Run) Admit() { r.update(func() { r.clients++ }) }
 
 // Dismiss notes the end of a tunnel or a plain request for which Admit was called.
-func (r *Run) Dismiss() { r.update(func() { r.clients-- }) }
+func (r *Run) Dismiss() {
+	r.update(func() { r.clients-- })
+	if r.shared != nil {
+		r.shared.wakeIfEnded()
+	}
+}
 
 func (r *Run) hasClients() bool {
 	r.mu.Lock()
