@@ -65,7 +65,8 @@ func TestRun_RefusesBudgetsOnlyIfNoneCoversAProxy(t *testing.T) {
 // limitsRig has a shop, and a site whose response never ends.
 func limitsRig(t *testing.T) *jobRig {
 	return newJobRig(t, map[string]http.HandlerFunc{
-		"shop.test": respondWithStatus,
+		"shop.test": respondWithStatus, "store.test": respondWithStatus,
+		"search.test": func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 100<<10)) },
 		"endless.test": func(w http.ResponseWriter, _ *http.Request) {
 			for chunk := make([]byte, 32<<10); ; {
 				if _, err := w.Write(chunk); err != nil {
@@ -102,6 +103,14 @@ func TestRun_EndsWhenItsBudgetIsSpent(t *testing.T) {
 			"--attr plan=capped --budget 4.5", summary.BudgetSpent, exit.BudgetSpent,
 			`(?s)stopping the command.*epx: 4 pages`,
 		},
+		"a stopping command can upload, but not to the hosts that it has crawled": {
+			`trap 'stopped=1' TERM; curl -so /dev/null -d page=1 https://search.test/; ` + pages + `
+until [ "$stopped" ]; do sleep 0.1; done
+for request in 'PUT store' 'POST store' 'PATCH store' 'POST shop' 'POST search' 'GET store'; do
+  curl -so /dev/null -w '%{stderr}%{http_code} ' -d items -X ${request% *} https://${request#* }.test/
+done`,
+			"--attr plan=capped --budget 4.5", summary.BudgetSpent, exit.BudgetSpent, `200 200 200 503 503 503 `,
+		},
 		"a long tunnel is cut": {
 			"curl -sk -o /dev/null https://endless.test/; exec sleep 280",
 			"--attr plan=free --inspect=false --budget 2mb", summary.BudgetSpent, exit.BudgetSpent,
@@ -119,8 +128,8 @@ func TestRun_EndsWhenItsBudgetIsSpent(t *testing.T) {
 			`(?s)\n *--budget: .*\nepx: --budget: `,
 		},
 		"a Budget of a file refuses requests, and stops nothing": {
-			pages, "--attr plan=capped --budget 20", summary.Succeeded, 0,
-			`(?s)55% of its --budget.*2 requests were refused, because the Budget default/capped is spent; ` +
+			pages + "; curl -s -d items https://store.test/", "--attr plan=capped --budget 20", summary.Succeeded, 0,
+			`(?s)55% of its --budget.*3 requests were refused, because the Budget default/capped is spent; ` +
 				`it refills at \d+-\d+-01T00:00:00Z`,
 		},
 	} {

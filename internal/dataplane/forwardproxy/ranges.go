@@ -2,6 +2,8 @@ package forwardproxy
 
 import "net/netip"
 
+const metadataService = "a metadata service"
+
 // These variables never change. They are not constants only because a prefix cannot be a constant.
 var (
 	nat64          = netip.MustParsePrefix("64:ff9b::/96")
@@ -12,12 +14,15 @@ var (
 	// names the purpose, so single addresses come first. IPv6 addresses outside 2000::/3 are
 	// rejected anyway, and some are listed only so that the error can say why.
 	specialRanges = []specialRange{
-		of("169.254.169.254/32", "a metadata service"),
-		of("168.63.129.16/32", "a metadata service"), // Azure's, in public address space
-		of("100.100.100.200/32", "a metadata service"),
-		of("192.0.0.192/32", "a metadata service"),
-		of("fd00:ec2::254/128", "a metadata service"),
-		of("fd20:ce::254/128", "a metadata service"),
+		of("169.254.169.254/32", metadataService),
+		of("169.254.170.2/32", metadataService),  // The credentials of an ECS task.
+		of("169.254.170.23/32", metadataService), // The credentials of an EKS pod.
+		of("fd00:ec2::23/128", metadataService),
+		of("168.63.129.16/32", metadataService), // Azure's, in public address space
+		of("100.100.100.200/32", metadataService),
+		of("192.0.0.192/32", metadataService),
+		of("fd00:ec2::254/128", metadataService),
+		of("fd20:ce::254/128", metadataService),
 
 		of("0.0.0.0/8", "unspecified"),
 		of("10.0.0.0/8", "private"),
@@ -58,4 +63,11 @@ type specialRange struct {
 
 func of(prefix, purpose string) specialRange {
 	return specialRange{netip.MustParsePrefix(prefix), purpose}
+}
+
+// IsMetadataService reports whether host is an address at which a cloud gives its machines their
+// credentials.
+func IsMetadataService(host string) bool {
+	addr, err := netip.ParseAddr(host)
+	return err == nil && special(addr.Unmap()) == metadataService
 }

@@ -75,7 +75,7 @@
 //     higher tier.
 //   - R53. A spent Budget closes the connections that it covers, and holds while the operator is
 //     away, within the limits in docs/reference/gateway/limits.md. A request that has paid its
-//     whole price may finish.
+//     whole price may finish, and the --budget of epx run lets its stopping command upload.
 package gateway
 
 import (

@@ -86,6 +86,11 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	record := &r.req.Record
 	record.Begin(m.Method, m.Path, r.g.o.Clock.Now())
 	r.track()
+	if r.req.Inspected && r.req.Tracked.OutlastsBudget() {
+		from := *r.req.From
+		from.OutlastsRunBudget = true
+		r.req.From = &from
+	}
 	if m.Find("Range") != nil {
 		r.g.ranged.add(&r.req)
 	}

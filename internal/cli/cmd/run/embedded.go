@@ -65,6 +65,9 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	w := newWatch()
 	run := runs.New(w.losses)
+	if o.inputs.Limits.HasBudget() {
+		run.IsCrawled = w.losses.IsCrawled
+	}
 	token := rand.Text()
 	instance, in, err := o.startEmbedded(ctx, token, egressgateway.Hooks{
 		OnEvent:        w.monitor.Observe,

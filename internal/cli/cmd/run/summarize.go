@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -210,4 +211,23 @@ func summarizeBudgets(ctx context.Context, in *factory.Installation, c *client.C
 		}
 	}
 	return err
+}
+
+// adviseOnUploads names the hosts that have got only uploads. A crawler's own services need no
+// proxy, and a vendor bills their traffic.
+func adviseOnUploads(notes io.Writer, hosts []string) {
+	if len(hosts) == 0 {
+		return
+	}
+
+	names := strings.Join(hosts[:min(len(hosts), mostSummarizedSites)], ", ")
+	if more := len(hosts) - mostSummarizedSites; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	verb := "have"
+	if len(hosts) == 1 {
+		verb = "has"
+	}
+	fmt.Fprintf(notes, "epx: %s %s got only uploads; add a service of your own to NO_PROXY, so that it is reached without a proxy\n",
+		output.Printable(names, ""), verb)
 }

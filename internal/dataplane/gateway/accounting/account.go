@@ -8,6 +8,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 )
 
+// Payer is the sender of some traffic, as far as Budgets tell senders apart.
+type Payer struct {
+	Principal string
+	// OutlastsRunBudget says that the --budget of epx run counts the traffic, but does not stop it.
+	OutlastsRunBudget bool
+}
+
+func (p Payer) isHeldTo(s *budget.Spec) bool {
+	return s.Binds(p.Principal) && (s.Period != budget.Run || !p.OutlastsRunBudget)
+}
+
 // BudgetAccount is the gateway's account of one Budget.
 type BudgetAccount struct {
 	mu      sync.Mutex
@@ -33,10 +44,10 @@ func (a *BudgetAccount) Status(now time.Time) BudgetStatus {
 	return BudgetStatus{Spec: a.balance.Spec, At: now, State: a.balance.State(now), Reported: a.reported}
 }
 
-// stops reports whether this Budget ends the traffic of principal, or forces it onto proxies that
+// stops reports whether this Budget ends the traffic of p, or forces it onto proxies that
 // the Budget does not cover.
-func (s BudgetStatus) stops(principal string) bool {
-	return s.Reported && s.State != budget.Open && s.Spec.Binds(principal)
+func (s BudgetStatus) stops(p Payer) bool {
+	return s.Reported && s.State != budget.Open && p.isHeldTo(s.Spec)
 }
 
 func (a *BudgetAccount) charge(principal string, s budget.Spend) {
@@ -87,12 +98,12 @@ func (c *Coverage) all() []*BudgetAccount {
 	return c.accounts
 }
 
-// Closed returns the account of a Budget that keeps principal from beginning a request, or nil if
+// Closed returns the account of a Budget that keeps p from beginning a request, or nil if
 // there is none. It prefers an account whose Budget is spent.
-func (c *Coverage) Closed(principal string, now time.Time) (closed *BudgetAccount) {
+func (c *Coverage) Closed(p Payer, now time.Time) (closed *BudgetAccount) {
 	for _, a := range c.all() {
 		switch s := a.Status(now); {
-		case s.State == budget.Open || !s.Spec.Binds(principal):
+		case s.State == budget.Open || !p.isHeldTo(s.Spec):
 		case s.State == budget.Spent:
 			return a
 		default:
@@ -102,16 +113,16 @@ func (c *Coverage) Closed(principal string, now time.Time) (closed *BudgetAccoun
 	return closed
 }
 
-// Stops reports whether one of the Budgets requires the open connections of principal to be closed.
-func (c *Coverage) Stops(principal string, now time.Time) bool {
-	return slices.ContainsFunc(c.all(), func(a *BudgetAccount) bool { return a.Status(now).stops(principal) })
+// Stops reports whether one of the Budgets requires the open connections of p to be closed.
+func (c *Coverage) Stops(p Payer, now time.Time) bool {
+	return slices.ContainsFunc(c.all(), func(a *BudgetAccount) bool { return a.Status(now).stops(p) })
 }
 
 // StopsBytes is like Stops, but considers only the Budgets that limit the number of bytes.
-func (c *Coverage) StopsBytes(principal string, now time.Time) bool {
+func (c *Coverage) StopsBytes(p Payer, now time.Time) bool {
 	return slices.ContainsFunc(c.all(), func(a *BudgetAccount) bool {
 		s := a.Status(now)
-		return s.Spec.Measure == budget.Bytes && s.stops(principal)
+		return s.Spec.Measure == budget.Bytes && s.stops(p)
 	})
 }
 

@@ -103,13 +103,13 @@ func (b *Budgets) Covering(namespace string, attributes map[string]string) *Cove
 	return b.coverages[ids.String()]
 }
 
-// Bars returns the restrictions of the Budgets that currently stop principal. The operator must
+// Bars returns the restrictions of the Budgets that currently stop p. The operator must
 // leave out the proxies that they match.
-func (b *Budgets) Bars(principal string, now time.Time) (bars policy.Bars) {
+func (b *Budgets) Bars(p Payer, now time.Time) (bars policy.Bars) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range b.entries {
-		if e.account.Status(now).stops(principal) {
+		if e.account.Status(now).stops(p) {
 			bars = append(bars, e.spec.Bar())
 		}
 	}

@@ -61,8 +61,8 @@ func TestBudgets_StopAPrincipalOnlyOnceTheOperatorWasAsked(t *testing.T) {
 
 			coverage := b.Covering("ns", nil)
 			coverage.Charge(c.principal, budget.Spend{Bytes: c.bytes})
-			closed, stops, bars := coverage.Closed(c.principal, start) != nil, coverage.Stops(c.principal,
-				start), b.Bars(c.principal, start)
+			p := accounting.Payer{Principal: c.principal}
+			closed, stops, bars := coverage.Closed(p, start) != nil, coverage.Stops(p, start), b.Bars(p, start)
 			if closed != c.closed || stops != c.stops || (len(bars) > 0) != c.stops {
 				t.Errorf("closed is %t, stops is %t and the bars are %v, want %t and %t",
 					closed, stops, bars, c.closed, c.stops)
@@ -87,7 +87,7 @@ func TestBudgets_ChargeOnlyTheProxiesAndPrincipalsThatTheyCover(t *testing.T) {
 func TestCoverage_NamesASpentBudgetBeforeAnUnfundedOne(t *testing.T) {
 	b := newBudgets(budgetOfTeam("first"), budgetOfTeam("spent"), budgetOfTeam("last"))
 	fund(b, map[string]int64{"spent": 0})
-	if got := b.Covering("ns", nil).Closed("team", start).Status(start); got.Spec.ID != "spent" {
+	if got := b.Covering("ns", nil).Closed(accounting.Payer{Principal: "team"}, start).Status(start); got.Spec.ID != "spent" {
 		t.Errorf("got the Budget %s, want the spent one", got.Spec.ID)
 	}
 }
@@ -141,9 +141,9 @@ func TestReservation_IsSettledOnceAndOnlyInTheBudgetsThatHoldIt(t *testing.T) {
 	late.Principals = []string{"other"}
 	b := newBudgets(budgetOfTeam("b"), late)
 	coverage := b.Covering("ns", nil)
-	free, _ := coverage.Reserve("team", 1, start)
-	billed, _ := coverage.Reserve("team", 10, start)
-	coverage.Reserve("team", 100, start)
+	free, _ := coverage.Reserve(accounting.Payer{Principal: "team"}, 1, start)
+	billed, _ := coverage.Reserve(accounting.Payer{Principal: "team"}, 10, start)
+	coverage.Reserve(accounting.Payer{Principal: "team"}, 100, start)
 	b.Set(&budget.Set{All: []*budget.Spec{budgetOfTeam("b"), budgetOfTeam("late")}}, start)
 	free.Release()
 	free.Release()

@@ -16,9 +16,9 @@ type Reservation struct {
 	accounts []*BudgetAccount
 }
 
-// Reserve holds price in each Budget that applies to principal. It reports false and holds nothing
-// if one of those Budgets stops the traffic of principal.
-func (c *Coverage) Reserve(principal string, price money.Amount, now time.Time) (_ Reservation, isOpen bool) {
+// Reserve holds price in each Budget that applies to p. It reports false and holds nothing
+// if one of those Budgets stops the traffic of p.
+func (c *Coverage) Reserve(p Payer, price money.Amount, now time.Time) (_ Reservation, isOpen bool) {
 	r := Reservation{price: price}
 	if c == nil {
 		return r, true
@@ -27,12 +27,12 @@ func (c *Coverage) Reserve(principal string, price money.Amount, now time.Time) 
 	c.reserving.Lock()
 	defer c.reserving.Unlock()
 
-	if c.Stops(principal, now) {
+	if c.Stops(p, now) {
 		return r, false
 	}
 
 	for _, a := range c.accounts {
-		if a.hold(principal, price) {
+		if a.hold(p.Principal, price) {
 			r.accounts = append(r.accounts, a)
 		}
 	}

@@ -94,7 +94,7 @@ func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 		return choice{}, false
 	}
 
-	closed := e.Proxy.ClosedBudget(c.client.Principal, c.now)
+	closed := e.Proxy.ClosedBudget(c.client.Payer(), c.now)
 	standing := c.standing(e)
 	pause := c.pauseOf(e.Proxy, standing)
 	mayWait := a.until.IsZero() || standing.Until.Before(a.until)

@@ -43,7 +43,7 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 	// afford.
 	var affordable policy.Tiers
 	for k := range c.m.view.Kinds(c.client) {
-		if c.mayUseTier(k.Namespace, k.Tier) && k.Coverage.Closed(c.client.Principal, c.now) == nil {
+		if c.mayUseTier(k.Namespace, k.Tier) && k.Coverage.Closed(c.client.Payer(), c.now) == nil {
 			affordable |= policy.Only(k.Tier)
 		}
 	}

@@ -38,7 +38,7 @@ func (c *chooser) mayQueue() bool {
 // settle undoes both. avoid names further proxies that the operator must not choose.
 func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leaseCall {
 	client, left := c.client, c.left()
-	budgets := c.m.o.Budgets.Bars(client.Principal, c.now)
+	budgets := c.m.o.Budgets.Bars(client.Payer(), c.now)
 	req := gatewayapi.LeaseRequest{
 		Principal: *login, Filter: client.Filter, Host: c.request.Host,
 		Avoid: slices.Concat(avoid, c.failedProxies()), Bars: append(budgets, c.tierBars()...),

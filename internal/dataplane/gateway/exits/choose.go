@@ -177,7 +177,7 @@ func (c *chooser) pinned() choice {
 	if c.request.Affinity != nil && !c.followWithin(p) {
 		return rejectWith(because(PinUnavailable))
 	}
-	if closed := p.ClosedBudget(c.client.Principal, c.now); closed != nil {
+	if closed := p.ClosedBudget(c.client.Payer(), c.now); closed != nil {
 		return c.awaitBudget(closed)
 	}
 	if p.Capped {

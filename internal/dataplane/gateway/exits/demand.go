@@ -56,7 +56,7 @@ func (all *tierDemand) report(
 		if login := v.LoginOf(d.client); login != nil {
 			counts = append(counts, gatewayapi.MovedUp{
 				Principal: *login, Filter: d.client.Filter, Host: key.host, Tier: key.tier,
-				Count: max(d.open, 1), Bars: budgets.Bars(login.Name, now),
+				Count: max(d.open, 1), Bars: budgets.Bars(accounting.Payer{Principal: login.Name}, now),
 			})
 		}
 

@@ -128,7 +128,7 @@ func (c *candidates) eligible(e inventory.Exit, among obstacle) obstacle {
 		return wrongTier
 	case among&tooCostly != 0 && p.PerRequest && !mayPayPerRequest(c):
 		return tooCostly
-	case among&unpaid != 0 && p.ClosedBudget(c.client.Principal, c.now) != nil:
+	case among&unpaid != 0 && p.ClosedBudget(c.client.Payer(), c.now) != nil:
 		return unpaid
 	case among&failed != 0 && c.hasFailed(p):
 		return failed

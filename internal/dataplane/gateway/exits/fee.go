@@ -37,7 +37,7 @@ func (f Fee) Reserve() {
 		return
 	}
 
-	reservation, isOpen := t.exit.Proxy.Coverage().Reserve(t.client.Principal, t.spec.PerRequest, t.m.o.Clock.Now())
+	reservation, isOpen := t.exit.Proxy.Coverage().Reserve(t.client.Payer(), t.spec.PerRequest, t.m.o.Clock.Now())
 	if !isOpen {
 		t.Cut()
 		return
@@ -77,5 +77,5 @@ func (f Fee) Settle(fault *transport.Fault) money.Amount {
 // has been reserved for it.
 func (f Fee) coversRest(now time.Time) bool {
 	p := f.t.exit.Proxy
-	return f.WasReserved() && p.PerGB() == 0 && !p.Coverage().StopsBytes(f.t.client.Principal, now)
+	return f.WasReserved() && p.PerGB() == 0 && !p.Coverage().StopsBytes(f.t.client.Payer(), now)
 }

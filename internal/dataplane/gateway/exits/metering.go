@@ -105,5 +105,5 @@ func (m *Manager) charge(p *inventory.Proxy, key accounting.Key, up, down int64)
 }
 
 func (t *Try) overBudget(now time.Time) bool {
-	return t.exit.Proxy.Coverage().Stops(t.client.Principal, now)
+	return t.exit.Proxy.Coverage().Stops(t.client.Payer(), now)
 }

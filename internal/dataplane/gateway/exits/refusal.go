@@ -125,7 +125,7 @@ type costBars struct {
 
 func (c *candidates) costBars() (b costBars) {
 	for k := range c.m.view.Kinds(c.client) {
-		switch closed := k.Coverage.Closed(c.client.Principal, c.now); {
+		switch closed := k.Coverage.Closed(c.client.Payer(), c.now); {
 		case k.Tier < c.need.Tiers.Floor, slices.Contains(c.request.Barred, k.Namespace):
 		case !k.Available:
 			b.unavailable = cmp.Or(b.unavailable, closed)

@@ -32,7 +32,7 @@ func (c *chooser) resume(mayAsk bool) choice {
 	}
 
 	p := l.Exit.Proxy
-	closed := p.ClosedBudget(c.client.Principal, c.now)
+	closed := p.ClosedBudget(c.client.Payer(), c.now)
 	switch {
 	case closed != nil && (c.client.Strict || closed.Status(c.now).State == budget.Unfunded):
 		// the session stays on its proxy

@@ -208,7 +208,7 @@ func (c *candidates) takeSurvey(tiers policy.Tiers, excluded Exclusions) *survey
 		switch found := inAnyTier.eligible(anyExitOf(p), forMember); found {
 		case unwanted, wrongTier, tooCostly:
 		case unpaid:
-			s.unpaid = cmp.Or(s.unpaid, p.ClosedBudget(c.client.Principal, c.now))
+			s.unpaid = cmp.Or(s.unpaid, p.ClosedBudget(c.client.Payer(), c.now))
 			s.expireAt(time.Time{}, c.now)
 		default:
 			c.addToSurvey(s, p, found)

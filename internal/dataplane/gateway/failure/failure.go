@@ -63,6 +63,10 @@ func InvalidParameter(key, problem string) *message.Failure {
 var Prohibited = of(http.StatusForbidden, gatewayapi.CodeDestinationProhibited,
 	"the destination is a local or private address that --allow-destinations does not allow")
 
+// MetadataProhibited takes the place of Prohibited for a cloud's metadata service.
+var MetadataProhibited = of(http.StatusForbidden, gatewayapi.CodeDestinationProhibited,
+	"the destination is a metadata service; a cloud's SDK needs its address in NO_PROXY")
+
 // HostNotAllowed is the response to a request for a host that the client's token does not allow.
 var HostNotAllowed = of(http.StatusForbidden, gatewayapi.CodeHostNotAllowed,
 	"the hosts of this token do not allow the destination, the TLS server name or the Host field")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
@@ -14,10 +15,13 @@ import (
 // they resolve.
 func publicDestination(internal func(netip.Addr) bool) Filter {
 	return func(req *pipeline.Request) *message.Failure {
-		if isInternal(message.CanonicalHost(req.Host), internal) {
-			return failure.Prohibited
+		switch host := message.CanonicalHost(req.Host); {
+		case !isInternal(host, internal):
+			return nil
+		case forwardproxy.IsMetadataService(host):
+			return failure.MetadataProhibited
 		}
-		return nil
+		return failure.Prohibited
 	}
 }
 

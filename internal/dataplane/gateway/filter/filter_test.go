@@ -98,6 +98,9 @@ func TestStage_RejectsInternalDestinationsInEveryNotation(t *testing.T) {
 			hosts: []string{"::ffff:10.0.0.1", "::ffff:a00:1", "64:ff9b::a00:1", "2002:a00:1::"},
 			want:  failure.Prohibited,
 		},
+		"metadata services": {
+			hosts: []string{"169.254.169.254", "169.254.170.2", "fd00:ec2::254"}, want: failure.MetadataProhibited,
+		},
 		"other addresses pass": {hosts: []string{"203.0.113.7", "2001:db8::1"}},
 		"names that resemble them pass": {
 			hosts: []string{"1.shop.test", "x.cafe", "localhost.shop.test", "10.0.0.1.shop.test"},

@@ -148,7 +148,7 @@ func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to 
 	client := exits.Client{
 		Principal: from.From.Principal, Password: from.From.Password,
 		Filter: from.From.Filter, Selector: from.From.Selector + ",only " + k.namespace,
-		Mirror: from.From.Mirror, Wait: s.waitLeft(from),
+		Mirror: from.From.Mirror, Wait: s.waitLeft(from), OutlastsRunBudget: from.From.OutlastsRunBudget,
 	}
 	client.Filter.Namespaces = []string{k.namespace}
 

@@ -71,6 +71,9 @@ type State struct {
 	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name
 	// usually belongs to the local network.
 	BareHost string `json:"bareHost,omitzero"`
+	// MetadataService is the last address of a cloud's metadata service that the gateway has
+	// refused, or empty.
+	MetadataService string `json:"metadataService,omitzero"`
 	// Events counts, by kind, the connection events of the clients whose proxy user name has the ID
 	// of this epx run.
 	Events [forwardproxy.NumEvents]int64 `json:"events"`

@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
@@ -97,6 +98,13 @@ func (r *Run) countLocked(p phase, host string, change int64) {
 func (r *Request) verdictOn(e gatewayapi.Ending) losses.Verdict {
 	r.outcome.Ending = e
 	return r.outcome.Verdict()
+}
+
+// OutlastsBudget reports whether the request is served although the run's --budget is spent. A
+// crawler stores its results when it is told to stop, and would otherwise lose all that the budget
+// has paid for. r can be nil.
+func (r *Request) OutlastsBudget() bool {
+	return r != nil && r.run.IsCrawled != nil && r.outcome.IsUpload() && !r.run.IsCrawled(r.outcome.Host)
 }
 
 // NoteRedirect notes whether the site's response redirects the request to its own URL, which makes
@@ -218,6 +226,9 @@ func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
 	run.mu.Lock()
 	defer run.mu.Unlock()
 
+	if e.Error == gatewayapi.CodeDestinationProhibited && forwardproxy.IsMetadataService(r.outcome.Host) {
+		run.state.MetadataService = r.outcome.Host
+	}
 	addRequest(&run.state.Usage, e, r.isCached)
 	run.state.Usage.Results.Add(tries)
 	run.open.end(&r.outcome, &r.overlap)

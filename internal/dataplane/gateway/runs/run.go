@@ -28,6 +28,10 @@ type Listener interface {
 // Run tracks the requests of one epx run. It is safe for concurrent use, and none of its methods
 // blocks.
 type Run struct {
+	// IsCrawled is nil unless the run has a --budget. It must be set before the first request, and
+	// must not block.
+	IsCrawled func(host string) bool
+
 	listener Listener
 	// seed is the seed for the hashes of request bodies.
 	seed maphash.Seed

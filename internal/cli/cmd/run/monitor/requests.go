@@ -9,7 +9,7 @@ import (
 const fewestTimeouts = 3
 
 // requestAdvice names each mistake that the requests of a run show, once.
-type requestAdvice struct{ namedTimeout, namedHost bool }
+type requestAdvice struct{ namedTimeout, namedHost, namedMetadata bool }
 
 func (a *requestAdvice) poll(o *Options) {
 	state := o.State()
@@ -24,5 +24,11 @@ func (a *requestAdvice) poll(o *Options) {
 		a.namedHost = true
 		o.Say(fmt.Sprintf("the command asks the proxies for %s, a name without a dot, which they probably cannot resolve; "+
 			"if it is a service of your own network, add it to NO_PROXY", state.BareHost))
+	}
+
+	if !a.namedMetadata && state.MetadataService != "" {
+		a.namedMetadata = true
+		o.Say(fmt.Sprintf("the gateway has refused %s, a metadata service; if a cloud's SDK gets its credentials there, add it to NO_PROXY, "+
+			"but then a page that redirects there is fetched from this host too", state.MetadataService))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -119,7 +120,7 @@ func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 // authority of a forging proxy.
 func failureAdvice(r *client.RecentRequest, proxies []client.ProxyFinding) string {
 	switch {
-	case r.Error == "destination_prohibited":
+	case r.Error == gatewayapi.CodeDestinationProhibited && !forwardproxy.IsMetadataService(r.Host):
 		return "; a local or private address needs --allow-destinations"
 	case r.Error == gatewayapi.CodeClientLeft && leftDuringHold(r):
 		return "; inspection holds a slow page back for about 8 seconds, unless its Site has streaming"

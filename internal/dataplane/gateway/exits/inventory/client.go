@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 )
 
 // MaxWait bounds Client.Wait.
@@ -30,6 +31,13 @@ type Client struct {
 	Pin  string
 	TTL  time.Duration
 	Wait time.Duration
+	// OutlastsRunBudget is as in accounting.Payer. It is set in a copy for one request.
+	OutlastsRunBudget bool
+}
+
+// Payer returns c as Budgets see it.
+func (c *Client) Payer() accounting.Payer {
+	return accounting.Payer{Principal: c.Principal, OutlastsRunBudget: c.OutlastsRunBudget}
 }
 
 func (c *Client) sessionKey() sessionKey { return sessionKey{c.Principal, c.Session} }

@@ -102,9 +102,9 @@ func (p *Proxy) Coverage() *accounting.Coverage { return p.coverage.Load() }
 // PerGB returns the price of the traffic through p. Any goroutine may call it at any time.
 func (p *Proxy) PerGB() money.Amount { return money.Amount(p.perGB.Load()) }
 
-// ClosedBudget returns a Budget that keeps principal from using p, or nil.
-func (p *Proxy) ClosedBudget(principal string, now time.Time) *accounting.BudgetAccount {
-	return p.Coverage().Closed(principal, now)
+// ClosedBudget returns a Budget that keeps payer from using p, or nil.
+func (p *Proxy) ClosedBudget(payer accounting.Payer, now time.Time) *accounting.BudgetAccount {
+	return p.Coverage().Closed(payer, now)
 }
 
 // perConnection describes a proxy that was found to give each connection a new address.
