@@ -43,8 +43,6 @@ func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) 
 	case resp.Status >= http.StatusInternalServerError,
 		resp.Status == http.StatusNotModified, resp.Status == http.StatusPartialContent:
 		return shape{}, false
-	case resp.Status == http.StatusRequestedRangeNotSatisfiable && req.Find("Range") != nil: // The file is whole.
-		return shape{}, false
 	case req.LastTry.Site().MaxTries() == 1: // A maxTries of 1 turns the gateway's own requests off.
 		return shape{}, false
 	}
