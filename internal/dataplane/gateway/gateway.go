@@ -314,10 +314,11 @@ func New(o Options) *Gateway {
 		Usage: g.usage, Shared: g.Shared, Clock: o.Clock,
 	}, g.pages)
 	g.filters = filter.New(filter.Options{
-		Internal:     o.Destinations.Internal,
-		HostsOf:      g.exits.HostsOf,
-		Sites:        &g.sites,
-		NamespacesOf: g.exits.NamespacesOf,
+		Internal:          o.Destinations.Internal,
+		IsMetadataService: forwardproxy.IsMetadataService,
+		HostsOf:           g.exits.HostsOf,
+		Sites:             &g.sites,
+		NamespacesOf:      g.exits.NamespacesOf,
 	}, g.cache)
 	g.runs = runs.NewRegistry(o.Clock)
 	g.reporter = &reporter{

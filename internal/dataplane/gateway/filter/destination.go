@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
@@ -13,12 +12,12 @@ import (
 // publicDestination returns a filter that rejects a host which can be recognized as local or
 // private without a DNS lookup. For other names, the upstream proxy checks the addresses to which
 // they resolve.
-func publicDestination(internal func(netip.Addr) bool) Filter {
+func publicDestination(internal func(netip.Addr) bool, isMetadataService func(string) bool) Filter {
 	return func(req *pipeline.Request) *message.Failure {
 		switch host := message.CanonicalHost(req.Host); {
 		case !isInternal(host, internal):
 			return nil
-		case forwardproxy.IsMetadataService(host):
+		case isMetadataService(host):
 			return failure.MetadataProhibited
 		}
 		return failure.Prohibited

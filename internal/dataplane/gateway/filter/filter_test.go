@@ -42,10 +42,11 @@ func (r rules) apply(t *testing.T, req *pipeline.Request) *message.Failure {
 	sites.Set(site.NewIndex(r.sites))
 	passed := false
 	stage := filter.New(filter.Options{
-		Internal:     r.destinations.Internal,
-		HostsOf:      func(*exits.Client) *hostlist.List { return r.hosts },
-		Sites:        sites,
-		NamespacesOf: func(*exits.Client) []string { return r.namespaces },
+		Internal:          r.destinations.Internal,
+		IsMetadataService: forwardproxy.IsMetadataService,
+		HostsOf:           func(*exits.Client) *hostlist.List { return r.hosts },
+		Sites:             sites,
+		NamespacesOf:      func(*exits.Client) []string { return r.namespaces },
 	}, stageFunc(func(*pipeline.Request) { passed = true }))
 	_, rejected := stage.RoundTrip(t.Context(), req)
 	if passed != (rejected == nil) {
