@@ -3,11 +3,12 @@
 package standalone
 
 import (
-	"errors"
 	"os"
 	"os/signal"
 	"runtime"
 	"syscall"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/reaper"
 )
 
 // Init is the first process of a container. It runs this program again with args, passes signals on
@@ -40,7 +41,7 @@ func Init(dir Dir, args []string) (code int, err error) {
 		}
 	}()
 
-	if code, err = reapUntil(child.Pid); err != nil {
+	if code, err = reaper.Until(child.Pid); err != nil {
 		return 0, err
 	}
 
@@ -49,22 +50,6 @@ func Init(dir Dir, args []string) (code int, err error) {
 	case <-dir.containerReleased():
 	}
 	return code, nil
-}
-
-// reapUntil reaps every child until pid has ended, and returns its exit code as a shell would.
-func reapUntil(pid int) (code int, err error) {
-	for {
-		var status syscall.WaitStatus
-		ended, err := syscall.Wait4(-1, &status, 0, nil)
-		switch {
-		case err != nil && !errors.Is(err, syscall.EINTR):
-			return 0, err
-		case ended == pid && status.Signaled():
-			return 128 + int(status.Signal()), nil
-		case ended == pid:
-			return status.ExitStatus(), nil
-		}
-	}
 }
 
 // keepContainer makes Init wait until this process has ended. The end of Init kills everything in the
