@@ -25,9 +25,9 @@ func runForwardHidesCredentials(u *user) {
 		u.t.Fatal(err)
 	}
 	password, _ := gateway.User.Password()
-	r := u.run("", "run", "--forward", "--inspect", "sh", "-c", `echo $https_proxy; env; ls "$TMPDIR"; exit 7`)
+	r := u.run("", "run", "--forward", "--inspect", "sh", "-c", `echo $https_proxy; env; ls "$TMPDIR"/*; exit 7`)
 	if r.code != 7 || strings.Contains(r.stdout, password) ||
-		!strings.HasSuffix(r.stdout, ".p12\n") || !strings.Contains(r.stderr, unusedGateway) {
+		!strings.Contains(r.stdout, "\nepx-trust.p12\n") || !strings.Contains(r.stderr, unusedGateway) {
 		u.t.Errorf("want the exit code 7, no password, a trust store and a notice: %+v", r)
 	}
 	if left, _ := os.ReadDir(temporary); len(left) > 0 {
@@ -90,7 +90,7 @@ func runWarnsOfAnOldNode(u *user) {
 		"v20.20.2": true, "v22.20.0": true, "v22.21.0": false, "v23.11.0": true,
 		"v24.4.1": true, "v24.5.0": false, "v26.0.0": false, "other": false,
 	} {
-		r := u.in(u.t, "VERSION="+version).run("", "run", node)
+		r := u.in(u.t, "VERSION="+version).run("", "run", "--allow-direct", node)
 		if r.code != 0 || strings.Contains(r.stderr, "ignores the proxy variables") != warned {
 			u.t.Errorf("%s: %+v, want a warning: %t", version, r, warned)
 		}

@@ -10,6 +10,7 @@
 //   - An address that the test does not own: isolated.Rerun(t), which runs it as root in a network
 //     namespace with only loopback.
 //   - A mock site, proxy or relay: the package servers, with a certificate of the package selfsigned.
+//   - A site on ports 80 and 443 of a public address: the package publicsite.
 //   - Many requests from several clients at once: workers.Each.
 //   - To wait for a result: the package eventually, or testing/synctest; never sleep.
 //   - A bound on real time: timing.AtMost, which only make bench enforces.

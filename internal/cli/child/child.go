@@ -26,7 +26,7 @@ func Find(name string) error {
 // the code 126 or 127.
 func Run(streams output.Streams, args []string, stay bool) error {
 	if stay || runtime.GOOS == "windows" {
-		return Supervise(streams, args, nil)
+		return Supervise(streams, args, nil, (*exec.Cmd).Start)
 	}
 	path, err := exec.LookPath(args[0])
 	if err != nil {
@@ -36,8 +36,8 @@ func Run(streams output.Streams, args []string, stay bool) error {
 }
 
 // Supervise is like Run with stay, and also sends the command each signal from orders. On Windows,
-// any of them kills it.
-func Supervise(streams output.Streams, args []string, orders <-chan os.Signal) error {
+// any of them kills it. start starts the command, and none of the processes that help to watch it.
+func Supervise(streams output.Streams, args []string, orders <-chan os.Signal, start func(*exec.Cmd) error) error {
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return exit.WithCode(127, err)
@@ -48,7 +48,7 @@ func Supervise(streams output.Streams, args []string, orders <-chan os.Signal) e
 	signals := newRelay(args)
 	defer signals.close()
 
-	finished, err := startChild(child)
+	finished, err := startChild(child, start)
 	if err != nil {
 		return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], err))
 	}

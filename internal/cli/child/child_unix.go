@@ -14,20 +14,20 @@ const watchdogScript = `read -r pid || exit; read -r _; kill -s TERM "$pid"`
 // is killed, because each of its remaining requests would fail. A shell sends that signal, and the
 // command also runs if there is none. The parent-death signal of Linux would be repeated as the
 // threads of this process end, and many crawlers lose their output on a second SIGTERM.
-func startChild(child *exec.Cmd) (finished func(), err error) {
+func startChild(child *exec.Cmd, start func(*exec.Cmd) error) (finished func(), err error) {
 	watchdog := exec.Command("/bin/sh", "-c", watchdogScript) //nolint:noctx // it must outlive this process
 	watchdog.Env = []string{}
 	watchdog.SysProcAttr = OwnSession()
 	input, err := watchdog.StdinPipe()
 	if err != nil || watchdog.Start() != nil {
-		return func() {}, child.Start()
+		return func() {}, start(child)
 	}
 
 	finished = func() {
 		_ = watchdog.Process.Kill()
 		_ = watchdog.Wait()
 	}
-	if err := child.Start(); err != nil {
+	if err := start(child); err != nil {
 		finished()
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"errors"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -14,7 +15,7 @@ import (
 
 // startChild adapts a command to Windows and starts it. Until finished is called, killing this
 // process also kills the command.
-func startChild(child *exec.Cmd) (finished func(), err error) {
+func startChild(child *exec.Cmd, start func(*exec.Cmd) error) (finished func(), err error) {
 	if through.IsBatchFile(child.Path) {
 		line, err := through.BatchCommandLine(filepath.Clean(child.Path), child.Args[1:])
 		if err != nil {
@@ -30,7 +31,7 @@ func startChild(child *exec.Cmd) (finished func(), err error) {
 	}
 
 	untie := tieChildren()
-	if err := child.Start(); err != nil {
+	if err := start(child); err != nil {
 		untie()
 		return nil, err
 	}
@@ -59,3 +60,6 @@ func tieChildren() (untie func()) {
 	_ = windows.AssignProcessToJobObject(job, windows.CurrentProcess())
 	return func() { limit(0) }
 }
+
+// Init fails, because no program is the first process on Windows.
+func Init([]string) error { return errors.ErrUnsupported }

@@ -1,7 +1,6 @@
 package factory
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -57,23 +57,17 @@ func (c *API) Dial(ctx context.Context, u *url.URL) (net.Conn, error) {
 		return DialURL(ctx, u)
 	}
 	return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: c.tls}).DialContext(ctx,
-		"tcp", addressOf(u))
-}
-
-func addressOf(u *url.URL) string {
-	if u.Scheme == "https" {
-		return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
-	}
-	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))
+		"tcp", through.AddressOf(u))
 }
 
 // DialURL opens a TCP connection to the host and port of u.
 func DialURL(ctx context.Context, u *url.URL) (net.Conn, error) {
-	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addressOf(u))
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", through.AddressOf(u))
 }
 
 // TamperProof reports whether responses from a URL are encrypted or cross no network.
 func TamperProof(u *url.URL) bool {
 	address, err := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "https" || u.Hostname() == "localhost" || err == nil && address.IsLoopback()
+	isLocal := u.Hostname() == "localhost" || err == nil && address.IsLoopback()
+	return u.Scheme == "https" || isLocal && u.Path != through.UnencryptedPath
 }

@@ -1,7 +1,9 @@
 package through
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -12,8 +14,10 @@ import (
 type Environment struct {
 	// Proxy is the gateway's URL with credentials.
 	Proxy string
-	// Direct are the URLs of the APIs. Requests to them carry tokens, so they must not pass through
-	// an exit.
+	// APIs are the URLs of the operator's API. Requests to them carry tokens, so they must not pass
+	// through an exit.
+	APIs []string
+	// Direct are other URLs that must not pass through an exit, and below whose names no site lies.
 	Direct []string
 	// Site is the URL of a site that should pass through an exit although it may share its address
 	// with an API.
@@ -26,12 +30,18 @@ type Environment struct {
 // would bypass the gateway.
 func (e Environment) Variables() (variables map[string]string, notices []string) {
 	var exempt, unexpected []string
+	for _, address := range e.APIs {
+		if u, err := url.Parse(address); err == nil && MayBeAboveSites(u) {
+			exempt = append(exempt, AddressOf(u))
+		} else {
+			exempt = append(exempt, e.exemptions(address)...)
+		}
+	}
 	for _, address := range e.Direct {
 		exempt = append(exempt, e.exemptions(address)...)
 	}
-	inherited := strings.Fields(strings.ReplaceAll(strings.Join(e.NoProxy, ","), ",", " "))
-	slices.Sort(inherited)
-	for _, entry := range slices.Compact(inherited) {
+
+	for _, entry := range e.inherited() {
 		switch {
 		case matchesEverything(entry):
 			notices = append(notices,
@@ -61,8 +71,34 @@ func (e Environment) Variables() (variables map[string]string, notices []string)
 	return variables, notices
 }
 
+// Exempted returns the inherited entries of NO_PROXY that Variables keeps.
+func (e Environment) Exempted() []string { return slices.DeleteFunc(e.inherited(), matchesEverything) }
+
+func (e Environment) inherited() []string {
+	entries := strings.Fields(strings.ReplaceAll(strings.Join(e.NoProxy, ","), ",", " "))
+	slices.Sort(entries)
+	return slices.Compact(entries)
+}
+
+// MayBeAboveSites reports whether the host of u is a name with which the names of sites can end.
+// NO_PROXY cannot have such a name alone, because clients match its entries as suffixes.
+func MayBeAboveSites(u *url.URL) bool {
+	host := u.Hostname()
+	_, notAddress := netip.ParseAddr(host)
+	isService := strings.HasSuffix(host, ".svc") || strings.HasSuffix(host, ".svc.cluster.local")
+	return host != "" && notAddress != nil && !isLoopback(host) && !isService
+}
+
+// AddressOf returns the host and port of an http or https URL.
+func AddressOf(u *url.URL) string {
+	if u.Scheme == "https" {
+		return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
+	}
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))
+}
+
 // exemptions returns the entries of NO_PROXY for a URL. They normally name the whole host, because
-// curl and Python's requests ignore an entry with a port.
+// curl ignores an entry with a port, and Python's requests one with an address and a port.
 func (e Environment) exemptions(address string) []string {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" {

@@ -13,10 +13,12 @@ func TestEnvironment_ExemptsTheAPIsAndReportsOtherBypasses(t *testing.T) {
 		through.Environment
 		noProxy, notice string
 	}{
-		"remote API": {through.Environment{Direct: remote}, "api.example", ""},
-		"local API":  {through.Environment{Direct: []string{"http://[::1]:8090"}}, "127.0.0.1,::1,localhost", ""},
+		"remote API": {through.Environment{APIs: remote}, "api.example:8090", ""},
+		"a Service":  {through.Environment{APIs: []string{"http://api.egress.svc:8090"}}, "api.egress.svc", ""},
+		"Kubernetes": {through.Environment{Direct: remote}, "api.example", ""},
+		"local API":  {through.Environment{APIs: []string{"http://[::1]:8090"}}, "127.0.0.1,::1,localhost", ""},
 		"demo": {
-			through.Environment{Direct: []string{"http://127.0.0.1:8090"}, Site: "http://127.0.0.1:2000"},
+			through.Environment{APIs: []string{"http://127.0.0.1:8090"}, Site: "http://127.0.0.1:2000"},
 			"127.0.0.1/32,127.0.0.1:8090,localhost",
 			"",
 		},

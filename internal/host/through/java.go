@@ -3,18 +3,21 @@ package through
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net/netip"
-	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// Java describes how a JVM is to use a proxy that needs no credentials.
+// trustStoreName is the name of each file of WriteTrustStore.
+const trustStoreName = "epx-trust.p12"
+
+// Java describes how a JVM is to use the gateway.
 type Java struct {
+	// Proxy needs no credentials. If it is invalid, the JVM's proxy stays as it is.
 	Proxy netip.AddrPort
 	// NoProxy is the value of NO_PROXY.
 	NoProxy string
@@ -30,16 +33,19 @@ func (j Java) Variables() (variables map[string]string, notices []string) {
 	set := func(name string, value any) {
 		options += " " + quoteForJVM(fmt.Sprintf("-D%s=%v", name, value))
 	}
-	for _, scheme := range []string{"http", "https"} {
-		set(scheme+".proxyHost", j.Proxy.Addr())
-		set(scheme+".proxyPort", j.Proxy.Port())
+	if j.Proxy.IsValid() {
+		for _, scheme := range []string{"http", "https"} {
+			set(scheme+".proxyHost", j.Proxy.Addr())
+			set(scheme+".proxyPort", j.Proxy.Port())
+		}
+		set("http.nonProxyHosts", nonProxyHosts(j.NoProxy))
 	}
 
-	set("http.nonProxyHosts", nonProxyHosts(j.NoProxy))
 	if j.TrustStore != "" {
 		set("javax.net.ssl.trustStore", j.TrustStore)
 		set("javax.net.ssl.trustStoreType", "PKCS12")
-		if strings.Contains(j.Inherited, "-Djavax.net.ssl.trustStore=") {
+		isOuterRuns := strings.Contains(j.Inherited, trustStoreName)
+		if strings.Contains(j.Inherited, "-Djavax.net.ssl.trustStore=") && !isOuterRuns {
 			notices = append(notices,
 				"replacing the trust store in JAVA_TOOL_OPTIONS; to keep its certificates, name them in SSL_CERT_FILE")
 		}
@@ -75,8 +81,7 @@ func nonProxyHosts(noProxy string) string {
 	return strings.Join(patterns, "|")
 }
 
-// WriteTrustStore converts a PEM bundle into a temporary trust store without a password, which the
-// caller must remove.
+// WriteTrustStore converts a PEM bundle into a trust store without a password, in the same directory.
 func WriteTrustStore(bundle string) (path string, err error) {
 	var entries []pkcs12.TrustStoreEntry
 	for block, rest := pem.Decode(readTrust(bundle)); block != nil; block, rest = pem.Decode(rest) {
@@ -92,14 +97,6 @@ func WriteTrustStore(bundle string) (path string, err error) {
 		return "", err
 	}
 
-	f, err := os.CreateTemp("", "epx-trust-*.p12")
-	if err != nil {
-		return "", err
-	}
-
-	_, err = f.Write(store)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return "", errors.Join(err, os.Remove(f.Name()))
-	}
-	return f.Name(), nil
+	path = filepath.Join(filepath.Dir(bundle), trustStoreName)
+	return path, writeFile(path, store, readable)
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -15,6 +16,16 @@ import (
 
 func authorization(username, password string) string {
 	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(username+":"+password)) + "\r\n"
+}
+
+// ConnectRequest returns the request for a tunnel to a valid host:port. user can be nil.
+func ConnectRequest(address string, user *url.Userinfo) []byte {
+	head := "CONNECT " + address + " HTTP/1.1\r\nHost: " + address + "\r\n"
+	if user != nil {
+		password, _ := user.Password()
+		head += authorization(user.Username(), password)
+	}
+	return []byte(head + "\r\n")
 }
 
 // RejectedError is a response of the gateway other than success.
@@ -46,9 +57,8 @@ func Check(ctx context.Context, dial DialFunc, c client.Credentials) error {
 
 	// No proxy has this attribute, so a gateway that gets as far as picking one responds with
 	// no_match. A principal with hosts does not get that far.
-	request := "CONNECT " + gatewayapi.CheckHost + ":443 HTTP/1.1\r\nHost: " + gatewayapi.CheckHost + ":443\r\n" +
-		authorization(c.Username+",wait=0,epx-check=none", c.Password.Reveal()) + "\r\n"
-	if _, err := conn.Write([]byte(request)); err != nil {
+	user := url.UserPassword(c.Username+",wait=0,epx-check=none", c.Password.Reveal())
+	if _, err := conn.Write(ConnectRequest(gatewayapi.CheckHost+":443", user)); err != nil {
 		return err
 	}
 

@@ -1,20 +1,22 @@
 package through
 
 import (
-	"bytes"
-	"crypto/sha256"
+	"cmp"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // maxTrustBytes is many times the size of a system's roots.
 const maxTrustBytes = 8 << 20
+
+// readable is the mode of a file that every user may read.
+const readable fs.FileMode = 0o644
 
 // phpSettings make PHP trust the bundle, because its curl extension reads no variable. That prefers
 // openssl.cafile to curl.cainfo.
@@ -36,8 +38,8 @@ type Trust struct {
 	Roots []string
 	// Getenv returns the inherited variables.
 	Getenv func(string) string
-	// Dir gets the files, which must outlast this process. They are named by their content, so runs
-	// share them.
+	// Dir is a new directory for the files. Variables opens it to all users, because a command may
+	// drop root, and certificates are no secret.
 	Dir string
 }
 
@@ -45,23 +47,21 @@ type Trust struct {
 // each file that it could not use.
 func (t Trust) Variables() (variables map[string]string, notices []string, err error) {
 	certificates, notices := t.trusted()
-	bundle, err := t.write(".pem", join(append(certificates, certificatesIn(t.CA)...)))
-	if err != nil {
-		return nil, nil, err
-	}
+	bundle, wgetrc := filepath.Join(t.Dir, "ca.pem"), filepath.Join(t.Dir, "wgetrc")
 
 	// wget with GnuTLS reads no variable for certificates. Replacing its system file leaves the
-	// user's .wgetrc in effect.
-	system := t.Getenv("SYSTEM_WGETRC")
-	if system == "" {
-		system = systemWgetrc
+	// user's .wgetrc in effect. The copy keeps the file's mode, because it can have a password.
+	system, wgetrcMode := cmp.Or(t.Getenv("SYSTEM_WGETRC"), systemWgetrc), readable
+	if info, err := os.Stat(system); err == nil && info.Mode()&0o004 == 0 {
+		wgetrcMode = 0o600
 	}
 
-	wgetrc, err := t.write(".wgetrc", fmt.Appendf(readTrust(system), "\nca_certificate = %s\n", bundle))
-	if err != nil {
-		return nil, nil, err
-	}
-	if _, err := t.write(".ini", []byte(phpSettings)); err != nil {
+	if err := errors.Join(
+		os.Chmod(t.Dir, 0o755), //nolint:gosec // see Dir
+		writeFile(bundle, join(append(certificates, certificatesIn(t.CA)...)), readable),
+		writeFile(wgetrc, fmt.Appendf(readTrust(system), "\nca_certificate = %s\n", bundle), wgetrcMode),
+		writeFile(filepath.Join(t.Dir, "php.ini"), []byte(phpSettings), readable),
+	); err != nil {
 		return nil, nil, err
 	}
 
@@ -145,17 +145,10 @@ func join(certificates []string) (text []byte) {
 	return text
 }
 
-// write stores content atomically, because another run's command may be reading the same file.
-func (t Trust) write(extension string, content []byte) (path string, err error) {
-	if err := os.MkdirAll(t.Dir, 0o700); err != nil {
-		return "", err
+// writeFile gives a new file its mode, whatever the umask is.
+func writeFile(path string, content []byte, mode fs.FileMode) error {
+	if err := os.WriteFile(path, content, mode); err != nil {
+		return err
 	}
-
-	sum := sha256.Sum256(content)
-	path = filepath.Join(t.Dir, fmt.Sprintf("%x%s", sum[:12], extension))
-	// Windows does not replace a file that a command has open. It then already has this content.
-	if err := atomicfile.Write(path, content); err != nil && !bytes.Equal(readTrust(path), content) {
-		return "", err
-	}
-	return path, nil
+	return os.Chmod(path, mode)
 }

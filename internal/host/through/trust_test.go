@@ -2,7 +2,6 @@ package through
 
 import (
 	"encoding/pem"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,7 +31,7 @@ func TestTrust_KeepsWhatTheCommandTrustedBefore(t *testing.T) {
 	}
 	trust := Trust{
 		CA: []byte(ca), Roots: []string{filepath.Join(dir, "missing"), file("roots", public)},
-		Dir:    filepath.Join(dir, "cache", "trust"),
+		Dir:    t.TempDir(),
 		Getenv: func(name string) string { return inherited[name] },
 	}
 	variables, notices, err := trust.Variables()
@@ -51,9 +50,8 @@ func TestTrust_KeepsWhatTheCommandTrustedBefore(t *testing.T) {
 	if got := filepath.SplitList(variables["PHP_INI_SCAN_DIR"]); !slices.Equal(got, []string{"own", trust.Dir}) {
 		t.Errorf("PHP_INI_SCAN_DIR has %q", got)
 	}
-	again, _, _ := trust.Variables()
-	if files, _ := os.ReadDir(trust.Dir); !maps.Equal(again, variables) || len(files) != 3 {
-		t.Errorf("a second run has %v and leaves %v", again, files)
+	if info, err := os.Stat(variables["SYSTEM_WGETRC"]); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the copy of a private wgetrc is %v (%v)", info, err)
 	}
 
 	trust.Roots, inherited = nil, map[string]string{"SYSTEM_WGETRC": os.DevNull}

@@ -10,6 +10,7 @@ package isolated
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -65,6 +66,12 @@ func Rerun(t *testing.T) {
 	}
 
 	out, err := run(append(args, "-test.v", "-test.run=^"+regexp.QuoteMeta(t.Name())+"$")...)
+	for line := range bytes.Lines(out) {
+		if bytes.HasPrefix(line, []byte("bench ")) { // make bench prints no log.
+			fmt.Printf("%s", line)
+		}
+	}
+
 	// The indentation keeps go test from taking the child's results for this process's.
 	text := bytes.ReplaceAll(out, []byte("\n"), []byte("\n| "))
 	switch {

@@ -24,7 +24,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
@@ -94,10 +93,6 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	defer withdrawRecord()
 
 	l := launch{Options: o, stays: true, orders: w.orders}
-	if l.trustDir, err = os.MkdirTemp("", "epx-"); err != nil {
-		return fmt.Errorf("storing the CA bundle: %w", err)
-	}
-	defer os.RemoveAll(l.trustDir) //nolint:errcheck // it holds no secret
 
 	countProxies := func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) }
 	from := source{
@@ -178,8 +173,7 @@ func (o *Options) startEmbedded(
 		return nil, nil, err
 	}
 
-	err = errors.Join(importer.HideVariables(), os.Unsetenv("EPX_DATA_DIR"),
-		os.Setenv("EGRESS_API", instance.API), os.Setenv("DISCOVERY_TOKEN", token))
+	err = errors.Join(os.Unsetenv("EPX_DATA_DIR"), os.Setenv("EGRESS_API", instance.API), os.Setenv("DISCOVERY_TOKEN", token))
 	if err != nil {
 		instance.Stop()
 		return nil, nil, err

@@ -1,34 +1,73 @@
 package run
 
 import (
-	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
 	"os"
-	"path/filepath"
-	"runtime"
-	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
-// setVariables prepares the command's environment, except for Java.
-func (l launch) setVariables() error {
-	if err := l.setClientVariables(); err != nil || l.route.As == "" {
+// environment says how the command is to use the gateway, or its local port if that is open.
+func (l launch) environment() through.Environment {
+	api := l.gateway.API
+	e := through.Environment{
+		Proxy:   l.gateway.URL.String(),
+		APIs:    []string{os.Getenv("EGRESS_API")},
+		Site:    api.DemoSite,
+		NoProxy: []string{os.Getenv("no_proxy"), os.Getenv("NO_PROXY")},
+	}
+	if api.Forwarded == nil {
+		e.APIs = append(e.APIs, api.Endpoints...)
+	} else {
+		e.Direct = append(e.Direct, api.Endpoints...)
+	}
+
+	if l.forward { // Selenium would otherwise send its commands for the browser to the gateway.
+		e.Direct = append(e.Direct, "http://localhost")
+	}
+	return e
+}
+
+// openAPIPort makes EGRESS_API name a loopback port, if NO_PROXY cannot have the API's name.
+// Otherwise curl, which ignores an entry with a port, would send its token through an exit.
+func (l launch) openAPIPort(ctx context.Context, e *through.Environment) (opened bool, _ error) {
+	api := l.gateway.API
+	remote, err := url.Parse(api.Endpoints[0])
+	if err != nil || api.Forwarded != nil || !through.MayBeAboveSites(remote) {
+		return false, err
+	}
+
+	local, err := through.OpenAPIPort(ctx, remote, func(ctx context.Context) (net.Conn, error) { return api.Dial(ctx, remote) })
+	if err != nil {
+		return false, err
+	}
+	e.APIs = append(e.APIs, local)
+	return true, os.Setenv("EGRESS_API", local)
+}
+
+// setVariables prepares the command's environment. port is nil without a local port.
+func (l launch) setVariables(e through.Environment, port *through.Port, isCaught bool) error {
+	if err := l.export(e.Variables()); err != nil {
+		return err
+	}
+
+	var err error
+	switch {
+	case l.forward:
+		err = errors.Join(l.setChromiumArgs(), l.setJavaOptions(port.Address))
+	case isCaught && l.route.Inspected():
+		err = l.setJavaOptions(netip.AddrPort{})
+	}
+	if err != nil || l.route.As == "" {
 		return err
 	}
 	return unsetAdministratorVariables()
-}
-
-func (l launch) setClientVariables() error {
-	if !l.forward {
-		return l.setProxyVariables()
-	}
-	// Selenium would otherwise send its commands for the browser to the gateway.
-	if err := l.setProxyVariables("http://localhost"); err != nil {
-		return err
-	}
-	return l.setChromiumArgs()
 }
 
 func (l launch) setChromiumArgs() error {
@@ -46,54 +85,37 @@ func (l launch) setChromiumArgs() error {
 }
 
 // setJavaOptions gives Java what NO_PROXY and SSL_CERT_FILE give to other clients, so those must be
-// set first. The caller removes the file trustStore, unless that is empty.
-func (l launch) setJavaOptions(port *through.Port) (trustStore string, _ error) {
-	java := through.Java{Proxy: port.Address, NoProxy: os.Getenv("NO_PROXY"), Inherited: os.Getenv("JAVA_TOOL_OPTIONS")}
+// set first. proxy is invalid if Java is to connect by itself.
+func (l launch) setJavaOptions(proxy netip.AddrPort) (err error) {
+	java := through.Java{Proxy: proxy, NoProxy: os.Getenv("NO_PROXY"), Inherited: os.Getenv("JAVA_TOOL_OPTIONS")}
 	if l.route.Inspected() {
-		store, err := through.WriteTrustStore(os.Getenv("SSL_CERT_FILE"))
-		if err != nil {
-			return "", fmt.Errorf("--forward: storing Java's trust store: %w", err)
+		if java.TrustStore, err = through.WriteTrustStore(os.Getenv("SSL_CERT_FILE")); err != nil {
+			return fmt.Errorf("storing Java's trust store: %w", err)
 		}
-		java.TrustStore = store
 	}
-	return java.TrustStore, l.export(java.Variables())
+	return l.export(java.Variables())
 }
 
-// setTrustVariables makes the command of epx run trust the CA.
-func (l launch) setTrustVariables() error {
+// setTrustVariables makes the command trust the CA, until remove is called. That is never nil.
+func (l launch) setTrustVariables() (remove func(), _ error) {
+	remove = func() {}
 	ca, err := l.source.Accept(l.gateway.API, l.gateway.Access)
 	if err != nil {
-		return err
+		return remove, err
 	}
 
-	const failure = "--inspect: storing the CA bundle: %w; set %s to a writable directory"
-	setting := cmp.Or(map[string]string{"darwin": "HOME", "windows": "LocalAppData"}[runtime.GOOS],
-		"XDG_CACHE_HOME or HOME")
-	dir := l.trustDir
-	if dir == "" {
-		cache, err := os.UserCacheDir()
-		if err != nil {
-			return fmt.Errorf(failure, err, setting)
-		}
-		dir = filepath.Join(cache, "epx", "trust")
-	}
-
-	trust := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: dir}
-	variables, notices, err := trust.Variables()
+	const failure = "--inspect: storing the CA bundle: %w; set TMPDIR, or TMP on Windows, to a writable directory"
+	dir, err := os.MkdirTemp("", "epx-")
 	if err != nil {
-		return fmt.Errorf(failure, err, setting)
+		return remove, fmt.Errorf(failure, err)
 	}
-	return l.export(variables, notices)
-}
+	remove = func() { _ = os.RemoveAll(dir) } // It holds no secret.
 
-func (l launch) setProxyVariables(direct ...string) error {
-	g := l.gateway
-	return l.export(through.Environment{
-		Proxy:   g.URL.String(),
-		Direct:  slices.Concat([]string{os.Getenv("EGRESS_API")}, g.API.Endpoints, direct),
-		Site:    g.API.DemoSite,
-		NoProxy: []string{os.Getenv("no_proxy"), os.Getenv("NO_PROXY")},
-	}.Variables())
+	variables, notices, err := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: dir}.Variables()
+	if err != nil {
+		return remove, fmt.Errorf(failure, err)
+	}
+	return remove, l.export(variables, notices)
 }
 
 // export prints the notices, and sets the variables in this process, from which the command
@@ -113,6 +135,7 @@ func (l launch) export(variables map[string]string, notices []string) error {
 // administratorVariables give a command more than the principal of --as may do.
 var administratorVariables = []string{
 	"DISCOVERY_TOKEN", "GATEWAY_TOKEN", "GATEWAY_TOKEN_PREVIOUS", "KUBECONFIG", "EPX_DATA_DIR",
+	"EGRESS_VENDOR_CREDENTIALS", "EGRESS_NOTIFY_URL",
 }
 
 // unsetAdministratorVariables prepares the environment of a command that runs as another principal.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"os/exec"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -18,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/catch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/localpeer"
@@ -28,9 +30,7 @@ type launch struct {
 	*Options
 	// gateway is nil until it has been found.
 	gateway *route.Gateway
-	// trustDir gets the files of the CA. If it is empty, the user's cache does.
-	trustDir string
-	// stays says that this process must outlive the command.
+	// stays says that this process has a monitor, and so must outlive the command.
 	stays bool
 	// orders has signals for a command that this process outlives. It can be nil.
 	orders <-chan os.Signal
@@ -43,7 +43,7 @@ const unusedGateway = "epx: the command ended without using the gateway; if it m
 // start finds the gateway, and runs the command.
 func (l launch) start(ctx context.Context, in *factory.Installation) (err error) {
 	// The variables can also be left from the start of epx serve.
-	if err := errors.Join(os.Unsetenv(importer.EnvProxy), os.Unsetenv(upstream.EnvViaCredentials)); err != nil {
+	if err := errors.Join(importer.HideVariables(), os.Unsetenv(importer.EnvProxy), os.Unsetenv(upstream.EnvViaCredentials)); err != nil {
 		return err
 	}
 
@@ -58,53 +58,49 @@ func (l launch) start(ctx context.Context, in *factory.Installation) (err error)
 	}
 
 	if l.route.Inspected() {
-		if err := l.setTrustVariables(); err != nil {
-			return err
-		}
-	}
-	return l.run(ctx)
-}
-
-// run runs the command, behind a local port if it needs one.
-func (l launch) run(ctx context.Context) error {
-	if notice := through.NodeNotice(ctx, l.command[0]); notice != "" {
-		fmt.Fprintln(l.Notes, "epx:", notice)
-	}
-
-	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
-	if !l.forward && l.logins == nil && !l.gateway.InCluster() && l.gateway.URL.Scheme != "https" {
-		if err := l.setVariables(); err != nil {
-			return err
-		}
-		if l.stays {
-			return child.Supervise(l.Streams, l.command, l.orders)
-		}
-		return child.Run(l.Streams, l.command, false)
-	}
-
-	// The command may need the proxy while it handles a signal.
-	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
-
-	port, err := l.openPort(ctx)
-	if err != nil {
-		return err
-	}
-	if err := l.setVariables(); err != nil {
-		return err
-	}
-
-	if l.forward {
-		trustStore, err := l.setJavaOptions(port)
-		if trustStore != "" {
-			defer os.Remove(trustStore) //nolint:errcheck // it holds no secret
-		}
+		remove, err := l.setTrustVariables()
+		defer remove()
 		if err != nil {
 			return err
 		}
 	}
 
-	if !l.stays { // Otherwise the run has a monitor.
+	// The command may need the proxy while it handles a signal.
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	return l.run(ctx)
+}
+
+// run runs the command, behind the local ports that it needs. They stay open until ctx ends.
+func (l launch) run(ctx context.Context) (err error) {
+	var port *through.Port
+	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
+	if l.forward || l.logins != nil || l.gateway.InCluster() || l.gateway.URL.Scheme == "https" {
+		if port, err = l.openPort(ctx); err != nil {
+			return err
+		}
+	}
+
+	environment := l.environment()
+	hasAPIPort, err := l.openAPIPort(ctx, &environment)
+	if err != nil {
+		return err
+	}
+	catcher := l.openCatcher(ctx, environment)
+	if err := l.setVariables(environment, port, catcher != nil); err != nil {
+		return err
+	}
+
+	isNeeded := l.stays || l.route.Inspected() || port != nil || hasAPIPort || catcher != nil
+	if !isNeeded {
+		return child.Run(l.Streams, l.command, false)
+	}
+	return l.supervise(port, catcher)
+}
+
+// supervise runs the command beside this process. port and catcher can be nil.
+func (l launch) supervise(port *through.Port, catcher *catch.Catcher) error {
+	if port != nil && !l.stays {
 		defer time.AfterFunc(monitor.SilenceNotice, func() {
 			if !port.Used() {
 				fmt.Fprintln(l.Notes, "epx:", monitor.SilenceHint)
@@ -112,15 +108,24 @@ func (l launch) run(ctx context.Context) error {
 		}).Stop()
 	}
 
-	err = child.Supervise(l.Streams, l.command, l.orders)
+	start := (*exec.Cmd).Start
+	if catcher != nil {
+		start = catcher.Start
+	}
+	err := child.Supervise(l.Streams, l.command, l.orders, start)
 	if l.logins != nil {
 		l.logins.AwaitDials()
 	}
+	if exit.HasCode(err) && !exit.IsSilent(err) { // The command has not started.
+		return err
+	}
 
-	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)
 	summarySaysSo := l.stays
-	if !port.Used() && !failedToStart && !summarySaysSo {
+	if port != nil && !port.Used() && !summarySaysSo {
 		fmt.Fprintln(l.Notes, unusedGateway)
+	}
+	if catcher != nil && !catcher.Used() && hasFailedByItself(err) {
+		fmt.Fprintln(l.Notes, mayNeedAllowDirect)
 	}
 	return err
 }

@@ -5,10 +5,12 @@ package run
 import (
 	"cmp"
 	"context"
+	"os"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
@@ -26,8 +28,10 @@ type Options struct {
 	source  route.CASource
 	inputs  listflags.Flags
 	forward bool
-	quiet   bool
-	job     jobFlags
+	// allowDirect says that the command's direct connections are not caught.
+	allowDirect bool
+	quiet       bool
+	job         jobFlags
 	// metricsListen is the address of the embedded gateway's metrics, if any.
 	metricsListen cmdline.Address
 	// lastNotice is the last line that the embedded gateway has printed, as a string.
@@ -53,7 +57,7 @@ var flagGroups = []cmdline.FlagGroup{
 	},
 	{Title: "Gateway and access", Flags: []string{
 		"via", "via-credentials-file", "allow-destinations", "site-ca-file",
-		"gateway-arg", "metrics-listen", "as", "inspect-allow-http",
+		"allow-direct", "gateway-arg", "metrics-listen", "as", "inspect-allow-http",
 	}},
 	{Title: "Output", Flags: []string{"summary-file", "quiet", "help"}},
 }
@@ -63,11 +67,10 @@ func New(f *factory.Factory) *cobra.Command {
 	o := &Options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
-		Short: "Run a command with the proxy variables set",
-		Long: `Run a command with the proxy variables set, so that its requests go through the
-gateway. Add --inspect to have blocked requests retried, and to use --rate,
---max-lost, --min-pages or --give-up-after. epx then makes common clients trust
-the gateway. Give them a timeout of 180 seconds, because requests can be queued.
+		Short: "Run a command through the gateway",
+		Long: `Run a command through the gateway, on Linux even if it ignores the proxy
+variables. Add --inspect to have blocked requests retried, and to use --rate or
+judge losses. Give clients a timeout of 180 seconds, because requests can be queued.
 
 With --proxies, --proxy or -f, epx runs its own gateway until the command ends.
 Otherwise it uses that of epx serve, epx up or a cluster. Its own gateway or
@@ -95,6 +98,8 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
 	o.inputs.Register(cmd, false)
 	o.inputs.Limits.Register(cmd.Flags())
 	cmd.Flags().BoolVar(&o.forward, "forward", false, "use a local port that needs no password, for browsers and Java")
+	cmd.Flags().BoolVar(&o.allowDirect, "allow-direct", false,
+		"do not catch direct connections; for sudo, snaps and daemons")
 	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "print no progress, only warnings and the summary")
 	cmd.Flags().Var(&o.metricsListen, "metrics-listen", "address for /metrics, without authentication")
 	o.job.register(cmd.Flags())
@@ -103,6 +108,9 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
 }
 
 func run(ctx context.Context, o *Options) error {
+	if os.Getpid() == 1 { // In a container, orphans such as a browser's helpers would stay as zombies.
+		return child.Init(o.Program.Args)
+	}
 	if o.inputs.Given() {
 		return runEmbedded(ctx, o)
 	}

@@ -23,7 +23,7 @@ type mistakes []*mistake
 
 // mistakesOf returns the mistakes that are possible with the flags of a run.
 func mistakesOf(o Options) mistakes {
-	trust := "make it trust the file that EGRESS_CA_FILE names; browsers and Java need --forward"
+	trust := "make it trust the file that EGRESS_CA_FILE names; browsers need --forward, and so does Java unless its connections are caught"
 	if o.Forwarded {
 		trust = "pass EGRESS_CHROMIUM_ARGS to Chromium, or make another client trust the file that EGRESS_CA_FILE names"
 	}

@@ -1,0 +1,98 @@
+package catch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// These are offsets in struct seccomp_data.
+const offsetOfCall, offsetOfArchitecture = 0, 4
+
+// install gives one thread the filter, and answers its notifications.
+func (c *Catcher) install(ctx context.Context) error {
+	installed := make(chan error)
+	go func() {
+		// The thread is never unlocked, so it ends with this goroutine, and runs no other.
+		runtime.LockOSThread()
+		l, err := filterThisThread()
+		if installed <- err; err != nil {
+			return
+		}
+
+		go c.supervise(l)
+		for { // The thread outlasts the command, which may have asked for a signal at its parent's end.
+			select {
+			case <-ctx.Done():
+				return
+			case start := <-c.onFilteredThread:
+				start()
+			}
+		}
+	}()
+	return <-installed
+}
+
+func filterThisThread() (listener, error) {
+	architecture, known := map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}[runtime.GOARCH]
+	if !known {
+		return 0, errors.New("that works only on amd64 and arm64")
+	}
+
+	const (
+		load, jumpIfEqual = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+		result            = unix.BPF_RET | unix.BPF_K
+	)
+	filter := []unix.SockFilter{
+		{Code: load, K: offsetOfArchitecture},
+		{Code: jumpIfEqual, K: architecture, Jf: 5}, // A 32-bit program has other numbers for its calls.
+		{Code: load, K: offsetOfCall},
+		{Code: jumpIfEqual, K: unix.SYS_CONNECT, Jf: 1},
+		{Code: result, K: unix.SECCOMP_RET_USER_NOTIF},
+		// io_uring connects without a system call. Docker denies it too, so programs can do without it.
+		{Code: jumpIfEqual, K: unix.SYS_IO_URING_SETUP, Jf: 1},
+		{Code: result, K: unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)},
+		{Code: result, K: unix.SECCOMP_RET_ALLOW},
+	}
+
+	// Without SPEC_ALLOW, older kernels slow the command down with a mitigation for sandboxes.
+	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW
+	l, err := addFilter(filter, flags|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
+	if errors.Is(err, unix.EINVAL) { // Before Linux 5.19, a signal can also interrupt a call that is being handled.
+		l, err = addFilter(filter, flags)
+	}
+
+	switch {
+	case errors.Is(err, unix.EBUSY):
+		return 0, errors.New("another program, such as an outer epx run, already supervises them")
+	case err != nil:
+		return 0, fmt.Errorf("the system refuses a seccomp filter: %w", err)
+	case !l.canReplace():
+		return 0, errors.Join(errors.New("that needs Linux 5.9 or later"), l.close())
+	}
+	l.wakeOnCallersCPU()
+	return l, nil
+}
+
+// addFilter gives up new privileges only if it must, so that sudo works for a privileged user.
+func addFilter(filter []unix.SockFilter, flags uintptr) (listener, error) {
+	program := &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]} //nolint:gosec // a few instructions
+	add := func() (uintptr, unix.Errno) {
+		fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags,
+			uintptr(unsafe.Pointer(program))) //nolint:gosec // package unix has no wrapper
+		return fd, errno
+	}
+
+	fd, errno := add()
+	if errno == unix.EACCES && unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == nil {
+		fd, errno = add()
+	}
+	if errno != 0 {
+		return 0, errno
+	}
+	return listener(fd), nil
+}

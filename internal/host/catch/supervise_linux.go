@@ -1,0 +1,161 @@
+package catch
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"runtime"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// supervise answers every call, until no process has the filter.
+func (c *Catcher) supervise(l listener) {
+	runtime.LockOSThread() // asCaller needs it.
+	defer l.close()        //nolint:errcheck // nothing is buffered
+	wakeFirst()
+
+	for {
+		stopped, ok := l.receive()
+		if !ok {
+			return
+		}
+
+		err := c.answer(l, stopped)
+		if errors.Is(err, fs.ErrPermission) {
+			err = stopped.asCaller(func() error { return c.answer(l, stopped) })
+		}
+		if err == nil {
+			continue
+		}
+
+		// The kernel rejects a bad address or descriptor itself. Any other call may be one to a
+		// database, so it cannot be refused.
+		if !errors.Is(err, unix.EFAULT) && l.isWaiting(stopped) {
+			status, _ := stopped.status()
+			c.failed(fmt.Errorf("the connections of %s (process %d) are not caught, because %w", status.Name, status.TGID, ErrHidden))
+		}
+		l.resume(stopped)
+	}
+}
+
+// wakeFirst asks for the shortest time slice, with which Linux 6.12 and later run this thread before
+// others. Until a call has been received, a signal can make it fail with EINTR.
+func wakeFirst() {
+	if scheduling, err := unix.SchedGetAttr(0, 0); err == nil {
+		scheduling.Runtime = uint64(100 * time.Microsecond)
+		_ = unix.SchedSetAttr(0, scheduling, 0) // It only shortens a wait.
+	}
+}
+
+// answer returns an error, without an answer, if it cannot read the call's address.
+func (c *Catcher) answer(l listener, stopped call) error {
+	given, err := stopped.destination()
+	if err != nil {
+		return err
+	}
+
+	to := netip.AddrPortFrom(given.Addr().Unmap(), given.Port())
+	if !c.routes.catches(to) {
+		if c.routes.isGateway(to) {
+			c.used.Store(true)
+		}
+		l.resume(stopped)
+		return nil
+	}
+
+	switch protocol, err := stopped.protocol(); {
+	case err != nil:
+		l.finish(stopped, errnoOf(err))
+	case strings.Contains(protocol, "TCP"):
+		c.used.Store(true)
+		l.finish(stopped, errnoOf(c.redirect(l, stopped, to, given.Addr().Is6())))
+	case to.Port() == httpsPort: // This is QUIC, whose client then uses TCP.
+		l.finish(stopped, unix.ENETUNREACH)
+	default: // Resolvers connect UDP sockets to sort addresses, and send nothing.
+		l.resume(stopped)
+	}
+	return nil
+}
+
+func errnoOf(err error) unix.Errno {
+	if errno, ok := errors.AsType[unix.Errno](err); ok || err == nil {
+		return errno
+	}
+	return unix.EIO
+}
+
+// redirect connects the caller's socket to the local port, and returns the result of its call.
+//
+// It prefers the caller's own socket, which keeps its options and its registration with epoll. Netty
+// and Asio register before they connect. Docker allows that only with CAP_SYS_PTRACE
+// (https://github.com/moby/moby/issues/45622), so the socket is replaced there.
+func (c *Catcher) redirect(l listener, stopped call, to netip.AddrPort, isIPv6 bool) error {
+	socket, err := stopped.borrow()
+	if err != nil {
+		return c.replace(l, stopped, to, isIPv6)
+	}
+	defer unix.Close(socket) //nolint:errcheck // the caller keeps its own descriptor
+
+	if !l.isWaiting(stopped) {
+		return unix.EINTR
+	}
+	if _, err := unix.Getpeername(socket); err == nil { // Some clients repeat connect to get its result.
+		return nil
+	}
+	return c.connect(socket, to, isIPv6)
+}
+
+// replace gives the caller a socket that is connected already, so that it has no reason to repeat connect.
+func (c *Catcher) replace(l listener, stopped call, to netip.AddrPort, isIPv6 bool) error {
+	flags, err := stopped.flags()
+	if err != nil {
+		return err
+	}
+
+	family := unix.AF_INET
+	if isIPv6 {
+		family = unix.AF_INET6
+	}
+	socket, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(socket) //nolint:errcheck // the caller has its own descriptor
+
+	if err := errors.Join(
+		c.connect(socket, to, isIPv6),
+		unix.SetsockoptInt(socket, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
+		unix.SetNonblock(socket, flags&unix.O_NONBLOCK != 0),
+	); err != nil {
+		return err
+	}
+	return l.replace(stopped, socket, flags)
+}
+
+// connect connects socket to the local port, which will lead it to its destination.
+func (c *Catcher) connect(socket int, to netip.AddrPort, isIPv6 bool) error {
+	var port unix.Sockaddr = &unix.SockaddrInet4{Addr: c.port.Addr().As4(), Port: int(c.port.Port())}
+	if isIPv6 {
+		port = &unix.SockaddrInet6{Addr: c.port.Addr().As16(), Port: int(c.port.Port())}
+		_ = unix.SetsockoptInt(socket, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) // Otherwise connect says why.
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	result := unix.Connect(socket, port)
+	if result != nil && !errors.Is(result, unix.EINPROGRESS) {
+		return result
+	}
+
+	switch source, _ := unix.Getsockname(socket); source := source.(type) {
+	case *unix.SockaddrInet4:
+		c.wanted[netip.AddrPortFrom(netip.AddrFrom4(source.Addr), uint16(source.Port))] = to //nolint:gosec // a port has 16 bits
+	case *unix.SockaddrInet6:
+		c.wanted[netip.AddrPortFrom(netip.AddrFrom16(source.Addr).Unmap(), uint16(source.Port))] = to //nolint:gosec // as above
+	}
+	return result
+}
