@@ -99,7 +99,7 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
 	o.inputs.Limits.Register(cmd.Flags())
 	cmd.Flags().BoolVar(&o.forward, "forward", false, "use a local port that needs no password, for browsers and Java")
 	cmd.Flags().BoolVar(&o.allowDirect, "allow-direct", false,
-		"do not catch direct connections; for sudo, snaps and daemons")
+		"catch no direct connections; for sudo and snaps")
 	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "print no progress, only warnings and the summary")
 	cmd.Flags().Var(&o.metricsListen, "metrics-listen", "address for /metrics, without authentication")
 	o.job.register(cmd.Flags())
