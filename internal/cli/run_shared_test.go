@@ -44,7 +44,7 @@ func plainRunTests(r *jobRig) map[string]func(*testing.T) {
 			}.check(t, r)
 		},
 		"a plain run leaves the summary to the run with the gateway": func(t *testing.T) {
-			_, _, notes := r.plainRun(t, "epx run --inspect -- curl -s https://shop.test/",
+			_, _, notes := r.plainRun(t, "epx run --inspect --allow-direct -- curl -s https://shop.test/",
 				append([]string{"--inspect", "--quiet"}, r.inputs...)...)
 			if !strings.HasPrefix(notes, "epx: 1 page, 0 blocked") {
 				t.Errorf("the notes are\n%s", notes)
@@ -87,7 +87,7 @@ func TestRun_GoesOnWithoutASummaryIfTheGatewayCannotReport(t *testing.T) {
 		r := newJobRig(t, nil)
 		r.env = []string{"EGRESS_API=" + api.URL}
 
-		code, stdout, notes := r.plainRun(t, `echo "$EGRESS_GATEWAY"; exit 9`, "--inspect")
+		code, stdout, notes := r.plainRun(t, `echo "$EGRESS_GATEWAY"; exit 9`, "--inspect", "--allow-direct")
 		if code != 9 || !strings.HasPrefix(stdout, "http://u,inspect:p@") || !regexp.MustCompile(says).MatchString(notes) {
 			t.Errorf("after %s, the exit code is %d, the output is %q, and the notes are\n%s", response, code, stdout, notes)
 		}
