@@ -103,9 +103,16 @@ func TestCatch_LeavesOtherConnectionsAlone(t *testing.T) {
 		"--allow-direct":          {script: `epx run $LIST --allow-direct -- program get http://site.test/`, output: "direct"},
 		"an own proxy on port 80": {script: `epx run $LIST --inspect --` + ownProxy, output: own + " 418"},
 		"the same with the flag":  {script: `epx run $LIST --inspect --allow-direct --` + ownProxy, output: own + " 418"},
-		"a nested run": {
-			`epx run $LIST --inspect -- epx run $LIST --inspect -- sh -c 'curl -q -sS https://site.test/; program get https://site.test/'`,
-			"proxied proxied", "an outer epx run",
+		"NO_PROXY in a script": {
+			script: `epx run $LIST -- env NO_PROXY=own.test program get http://own.test/ http://site.test/`, output: "direct proxied",
+		},
+		"a nested run counts its own pages": {
+			script: `epx run $LIST --inspect -- epx run $LIST --inspect --min-pages 2 -- sh -c 'curl -q -sS https://site.test/; program get https://site.test/'; echo $?`,
+			output: "proxied proxied 0",
+		},
+		"a system that cannot catch": {
+			`unshare --pid --fork epx run $LIST -- sh -c 'curl -q -sS http://site.test/; program get http://site.test/'`,
+			"proxied direct", "cannot catch connections that bypass the proxy variables, because /proc",
 		},
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"strconv"
 	"strings"
 
@@ -62,6 +63,18 @@ func (c call) flags() (int, error) {
 	}
 	flags, err := strconv.ParseInt(info.Flags, 8, 32)
 	return int(flags), err
+}
+
+// variables returns the environment with which the caller has started, unless it is another user's
+// process. That user could otherwise make this process connect to a port that serves only its owner.
+func (c call) variables(ownUser int) []string {
+	var file unix.Stat_t
+	path := fmt.Sprintf("/proc/%d/environ", c.thread)
+	if unix.Stat(path, &file) != nil || int64(file.Uid) != int64(ownUser) {
+		return nil
+	}
+	text, _ := os.ReadFile(path) // The run's own routes then apply.
+	return strings.Split(string(text), "\x00")
 }
 
 func (c call) status() (procfs.ProcStatus, error) {

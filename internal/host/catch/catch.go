@@ -14,6 +14,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
 	"sync"
 	"sync/atomic"
@@ -29,10 +30,15 @@ const acceptPause = 100 * time.Millisecond
 // read. Its connections are not caught.
 var ErrHidden = errors.New("the system does not let epx see where it connects")
 
+// ErrSupervised says that a process tree cannot have a second Catcher.
+var ErrSupervised = errors.New("another program already supervises this process's system calls")
+
 // Catcher starts one command, and catches its connections.
 type Catcher struct {
 	routes routes
 	failed func(error)
+	// user is this process's user ID, which one of its threads can leave for a moment.
+	user int
 	// port is the local port to which caught sockets are connected.
 	port netip.AddrPort
 	// onFilteredThread runs a function on the thread whose children inherit the filter.
@@ -42,9 +48,15 @@ type Catcher struct {
 	// mu is held from a socket's connect until its entry is in wanted, because the port can accept
 	// the connection before connect has returned.
 	mu sync.Mutex
-	// wanted has the destination of each connection that the port has yet to accept, by its source
-	// address. The port serves no other connection, so other users of the host cannot use it.
-	wanted map[netip.AddrPort]netip.AddrPort
+	// wanted has each connection that the port has yet to accept, by its source address. The port
+	// serves no other connection, so other users of the host cannot use it.
+	wanted map[netip.AddrPort]connection
+}
+
+// connection is what a caught connect has asked for.
+type connection struct {
+	to     netip.AddrPort
+	routes routes
 }
 
 // Open returns a Catcher that works until ctx ends, or an error that says why this system cannot
@@ -59,9 +71,10 @@ func Open(ctx context.Context, r Routes, failed func(error)) (*Catcher, error) {
 	c := &Catcher{
 		routes:           r.compile(),
 		failed:           failed,
+		user:             os.Geteuid(),
 		port:             netip.MustParseAddrPort(l.Addr().String()),
 		onFilteredThread: make(chan func()),
-		wanted:           map[netip.AddrPort]netip.AddrPort{},
+		wanted:           map[netip.AddrPort]connection{},
 	}
 	if err := c.install(ctx); err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -107,14 +120,14 @@ func (c *Catcher) serve(ctx context.Context, conn net.Conn) {
 
 	source := netip.MustParseAddrPort(conn.RemoteAddr().String())
 	c.mu.Lock()
-	to, isCaught := c.wanted[source]
+	caught, isCaught := c.wanted[source]
 	delete(c.wanted, source)
 	c.mu.Unlock()
 	if !isCaught {
 		return
 	}
 
-	if err := c.routes.relay(ctx, wire.New(conn), to); err != nil && ctx.Err() == nil {
+	if err := caught.routes.relay(ctx, wire.New(conn), caught.to); err != nil && ctx.Err() == nil {
 		c.failed(err)
 	}
 }

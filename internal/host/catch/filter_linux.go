@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
+	"strconv"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +17,10 @@ const offsetOfCall, offsetOfArchitecture = 0, 4
 
 // install gives one thread the filter, and answers its notifications.
 func (c *Catcher) install(ctx context.Context) error {
+	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
+		return errors.New("/proc is missing, or is that of another PID namespace")
+	}
+
 	installed := make(chan error)
 	go func() {
 		// The thread is never unlocked, so it ends with this goroutine, and runs no other.
@@ -68,7 +74,7 @@ func filterThisThread() (listener, error) {
 
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return 0, errors.New("another program, such as an outer epx run, already supervises them")
+		return 0, ErrSupervised
 	case err != nil:
 		return 0, fmt.Errorf("the system refuses a seccomp filter: %w", err)
 	case !l.canReplace():

@@ -59,10 +59,16 @@ func (c *Catcher) answer(l listener, stopped call) error {
 	}
 
 	to := netip.AddrPortFrom(given.Addr().Unmap(), given.Port())
-	if !c.routes.catches(to) {
+	if !mayBeSite(to) {
 		if c.routes.isGateway(to) {
 			c.used.Store(true)
 		}
+		l.resume(stopped)
+		return nil
+	}
+
+	caught := connection{to: to, routes: c.routes.with(stopped.variables(c.user))}
+	if caught.routes.isDirect(to.String()) {
 		l.resume(stopped)
 		return nil
 	}
@@ -72,7 +78,7 @@ func (c *Catcher) answer(l listener, stopped call) error {
 		l.finish(stopped, errnoOf(err))
 	case strings.Contains(protocol, "TCP"):
 		c.used.Store(true)
-		l.finish(stopped, errnoOf(c.redirect(l, stopped, to, given.Addr().Is6())))
+		l.finish(stopped, errnoOf(c.redirect(l, stopped, caught, given.Addr().Is6())))
 	case to.Port() == httpsPort: // This is QUIC, whose client then uses TCP.
 		l.finish(stopped, unix.ENETUNREACH)
 	default: // Resolvers connect UDP sockets to sort addresses, and send nothing.
@@ -93,10 +99,10 @@ func errnoOf(err error) unix.Errno {
 // It prefers the caller's own socket, which keeps its options and its registration with epoll. Netty
 // and Asio register before they connect. Docker allows that only with CAP_SYS_PTRACE
 // (https://github.com/moby/moby/issues/45622), so the socket is replaced there.
-func (c *Catcher) redirect(l listener, stopped call, to netip.AddrPort, isIPv6 bool) error {
+func (c *Catcher) redirect(l listener, stopped call, caught connection, isIPv6 bool) error {
 	socket, err := stopped.borrow()
 	if err != nil {
-		return c.replace(l, stopped, to, isIPv6)
+		return c.replace(l, stopped, caught, isIPv6)
 	}
 	defer unix.Close(socket) //nolint:errcheck // the caller keeps its own descriptor
 
@@ -106,11 +112,11 @@ func (c *Catcher) redirect(l listener, stopped call, to netip.AddrPort, isIPv6 b
 	if _, err := unix.Getpeername(socket); err == nil { // Some clients repeat connect to get its result.
 		return nil
 	}
-	return c.connect(socket, to, isIPv6)
+	return c.connect(socket, caught, isIPv6)
 }
 
 // replace gives the caller a socket that is connected already, so that it has no reason to repeat connect.
-func (c *Catcher) replace(l listener, stopped call, to netip.AddrPort, isIPv6 bool) error {
+func (c *Catcher) replace(l listener, stopped call, caught connection, isIPv6 bool) error {
 	flags, err := stopped.flags()
 	if err != nil {
 		return err
@@ -127,7 +133,7 @@ func (c *Catcher) replace(l listener, stopped call, to netip.AddrPort, isIPv6 bo
 	defer unix.Close(socket) //nolint:errcheck // the caller has its own descriptor
 
 	if err := errors.Join(
-		c.connect(socket, to, isIPv6),
+		c.connect(socket, caught, isIPv6),
 		unix.SetsockoptInt(socket, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
 		unix.SetNonblock(socket, flags&unix.O_NONBLOCK != 0),
 	); err != nil {
@@ -137,7 +143,7 @@ func (c *Catcher) replace(l listener, stopped call, to netip.AddrPort, isIPv6 bo
 }
 
 // connect connects socket to the local port, which will lead it to its destination.
-func (c *Catcher) connect(socket int, to netip.AddrPort, isIPv6 bool) error {
+func (c *Catcher) connect(socket int, caught connection, isIPv6 bool) error {
 	var port unix.Sockaddr = &unix.SockaddrInet4{Addr: c.port.Addr().As4(), Port: int(c.port.Port())}
 	if isIPv6 {
 		port = &unix.SockaddrInet6{Addr: c.port.Addr().As16(), Port: int(c.port.Port())}
@@ -153,9 +159,9 @@ func (c *Catcher) connect(socket int, to netip.AddrPort, isIPv6 bool) error {
 
 	switch source, _ := unix.Getsockname(socket); source := source.(type) {
 	case *unix.SockaddrInet4:
-		c.wanted[netip.AddrPortFrom(netip.AddrFrom4(source.Addr), uint16(source.Port))] = to //nolint:gosec // a port has 16 bits
+		c.wanted[netip.AddrPortFrom(netip.AddrFrom4(source.Addr), uint16(source.Port))] = caught //nolint:gosec // a port has 16 bits
 	case *unix.SockaddrInet6:
-		c.wanted[netip.AddrPortFrom(netip.AddrFrom16(source.Addr).Unmap(), uint16(source.Port))] = to //nolint:gosec // as above
+		c.wanted[netip.AddrPortFrom(netip.AddrFrom16(source.Addr).Unmap(), uint16(source.Port))] = caught //nolint:gosec // as above
 	}
 	return result
 }

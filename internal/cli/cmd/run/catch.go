@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"time"
 
@@ -18,13 +19,14 @@ import (
 const mayNeedAllowDirect = "epx: the command has failed before its first request; " +
 	"if it uses sudo, a snap or Chrome's setuid sandbox, pass --allow-direct"
 
-// openCatcher returns nil if the command's direct connections are not caught, and then tells the
-// user what that means.
-func (l launch) openCatcher(ctx context.Context, e through.Environment) *catch.Catcher {
+// openCatcher returns nil unless this process catches the command's direct connections. If no outer
+// run does so either, it tells the user what that means.
+func (l launch) openCatcher(ctx context.Context, e through.Environment) (_ *catch.Catcher, isCaught bool) {
 	if !l.allowDirect {
 		catcher, err := l.tryCatching(ctx, e)
-		if err == nil {
-			return catcher
+		isNested := errors.Is(err, catch.ErrSupervised) && os.Getenv("EGRESS_GATEWAY") != ""
+		if err == nil || isNested {
+			return catcher, true
 		}
 		fmt.Fprintf(l.Notes, "epx: this run cannot catch connections that bypass the proxy variables, because %s; "+
 			"--allow-direct hides this line\n", output.Printable(err.Error(), ""))
@@ -33,7 +35,7 @@ func (l launch) openCatcher(ctx context.Context, e through.Environment) *catch.C
 	if notice := through.NodeNotice(ctx, l.command[0]); notice != "" {
 		fmt.Fprintln(l.Notes, "epx:", notice)
 	}
-	return nil
+	return nil, false
 }
 
 func (l launch) tryCatching(ctx context.Context, e through.Environment) (*catch.Catcher, error) {
@@ -43,7 +45,7 @@ func (l launch) tryCatching(ctx context.Context, e through.Environment) (*catch.
 	return catch.Open(ctx, catch.Routes{
 		Gateway: l.gateway.URL,
 		Own:     slices.Concat(e.APIs, e.Direct, []string{e.Proxy, l.gateway.Public.String()}),
-		NoProxy: e.Exempted(),
+		NoProxy: e.NoProxy,
 	}, noteCatchFailure(l.Notes))
 }
 

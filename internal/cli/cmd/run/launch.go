@@ -86,8 +86,8 @@ func (l launch) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	catcher := l.openCatcher(ctx, environment)
-	if err := l.setVariables(environment, port, catcher != nil); err != nil {
+	catcher, isCaught := l.openCatcher(ctx, environment)
+	if err := l.setVariables(environment, port, isCaught); err != nil {
 		return err
 	}
 

@@ -228,6 +228,6 @@ func adviseOnUploads(notes io.Writer, hosts []string) {
 	if len(hosts) == 1 {
 		verb = "has"
 	}
-	fmt.Fprintf(notes, "epx: %s %s got only uploads; add a service of your own to NO_PROXY, so that it is reached without a proxy\n",
+	fmt.Fprintf(notes, "epx: %s %s got only uploads; if that is a service of your own, add it to NO_PROXY, so that it is reached without a proxy\n",
 		output.Printable(names, ""), verb)
 }
