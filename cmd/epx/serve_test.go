@@ -136,7 +136,7 @@ func TestServe_TheDemoTakesAVendorFromAFile(t *testing.T) {
 }
 
 // startLimitingNginx serves HTTPS on 127.0.0.2 with limit_req, and returns its URL and the paths of
-// its certificate and its access log.
+// its certificate and its access log. The rate is so low that a crawl exceeds it on a busy machine too.
 func startLimitingNginx(u *user) (url, certificate, log string) {
 	t, dir := u.t, u.t.TempDir()
 	nginx, err := exec.LookPath("/usr/sbin/nginx")
@@ -157,7 +157,7 @@ func startLimitingNginx(u *user) (url, certificate, log string) {
 http {
   client_body_temp_path %[1]s; proxy_temp_path %[1]s; fastcgi_temp_path %[1]s; uwsgi_temp_path %[1]s; scgi_temp_path %[1]s;
   log_format short '$remote_addr $status'; access_log %[2]s short;
-  limit_req_zone $binary_remote_addr zone=pages:1m rate=10r/s;
+  limit_req_zone $binary_remote_addr zone=pages:1m rate=3r/s;
   server {
     listen %[3]s ssl; ssl_certificate %[4]s; ssl_certificate_key %[5]s;
     location / { limit_req zone=pages burst=3 nodelay; empty_gif; }
@@ -190,9 +190,9 @@ func TestRunWithAList_GetsEveryPageFromNginxWithNothingButEpx(t *testing.T) {
 	r := u.run("", "run", "--proxies", list, "--inspect", "--probe-url", site,
 		allowLoopback, "--site-ca-file", certificate, "--",
 		"curl", "-sS", "--parallel", "--parallel-immediate", "--parallel-max", "8",
-		"-o", "/dev/null", "-w", "%{http_code}\n", site+"/[1-80]")
-	if r.code != 0 || strings.Count(r.stdout, "200\n") != 80 ||
-		!strings.Contains(r.stderr, "epx: 80 pages, 0 blocked, 0 failed; ") {
+		"-o", "/dev/null", "-w", "%{http_code}\n", site+"/[1-48]")
+	if r.code != 0 || strings.Count(r.stdout, "200\n") != 48 ||
+		!strings.Contains(r.stderr, "epx: 48 pages, 0 blocked, 0 failed; ") {
 		t.Errorf("%+v", r)
 	}
 

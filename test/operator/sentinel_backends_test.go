@@ -86,6 +86,10 @@ func decoded(text string) string {
 func (x *secretsWorld) computeEngine(addresses []string) (endpoint string) {
 	next := x.withCloud(gcpemulator.Options{Addresses: addresses, Projects: []string{"project-a", "project-b", "project-q"}}).emulator
 	return x.server(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "project-b/aggregated/") {
+			x.spareLists.RLock()
+			defer x.spareLists.RUnlock()
+		}
 		if r.Method != http.MethodPost || !strings.Contains(r.URL.Path, "project-q") {
 			next.ServeHTTP(w, r)
 			return

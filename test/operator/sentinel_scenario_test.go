@@ -41,10 +41,15 @@ func TestNoSecretIsShown(t *testing.T) {
 	x.loadInvalidFiles(leader, entries)
 	x.failProbes()
 
-	// Orphan one of a provider's instances, and all instances of another provider. This happens
-	// between two sweeps, because the breaker opens only if one sweep sees all of those orphans.
+	// Orphan one of a provider's instances, and all instances of another provider. No sweep gets the
+	// list of those meanwhile, because the breaker opens only if one sweep sees them all as new orphans.
 	eventually.Within(patience).True(t, "a sweep", sweeps(leader.metrics))
-	x.orphan("orphan", "spare-1", "spare-2", "spare-3")
+	func() {
+		x.spareLists.Lock()
+		defer x.spareLists.Unlock()
+		x.orphan("orphan", "spare-1", "spare-2", "spare-3")
+		eventually.Within(patience).True(t, "the orphans", func() bool { return x.gone("spare-1") && x.gone("spare-2") && x.gone("spare-3") })
+	}()
 	x.annotate("one", v1alpha1.AnnotationReplace, x.s.at("a replace annotation"))
 	eventually.Within(patience).True(t, "the replacement", func() bool { p := x.get("one"); return x.ready("one") && p.Status.Instance.Attempt == 2 })
 	eventually.Within(patience).True(t, "the orphan found", func() bool { return leader.hasLogged("WARNING: deleting an orphan") })

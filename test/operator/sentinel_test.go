@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -27,6 +28,8 @@ type secretsWorld struct {
 	// proxyMode says how the proxies respond. broken makes the probe URL and the control URL fail.
 	proxyMode atomic.Int32
 	broken    atomic.Bool
+	// spareLists is locked while the cloud holds back the lists of the provider spare.
+	spareLists sync.RWMutex
 }
 
 func newSecretsWorld(t *testing.T) *secretsWorld {
