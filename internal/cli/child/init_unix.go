@@ -19,7 +19,7 @@ func Init(args []string) error {
 
 	signals := make(chan os.Signal, 8)
 	Notify(signals, commandSignals...)
-	again, err := os.StartProcess(self, append([]string{os.Args[0]}, args...),
+	again, err := os.StartProcess(self, append([]string{os.Args[0]}, args...), //nolint:gosec // its own command line
 		&os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}})
 	if err != nil {
 		return err

@@ -118,8 +118,8 @@ func (c call) asCaller(f func() error) error {
 	}
 
 	user, group := uintptr(status.UIDs[0]), uintptr(status.GIDs[0])
-	defer set(unix.SYS_SETRESGID, uintptr(unix.Getgid()), uintptr(unix.Getegid())) //nolint:errcheck,gosec // root may set any group
-	defer set(unix.SYS_SETRESUID, uintptr(unix.Getuid()), 0)                       //nolint:errcheck,gosec // the saved ID allows it
+	defer set(unix.SYS_SETRESGID, uintptr(unix.Getgid()), uintptr(unix.Getegid())) //nolint:errcheck // root may set any group
+	defer set(unix.SYS_SETRESUID, uintptr(unix.Getuid()), 0)                       //nolint:errcheck // the saved ID allows it
 	if errors.Join(set(unix.SYS_SETRESGID, group, group), set(unix.SYS_SETRESUID, user, user)) != nil {
 		return unix.EPERM
 	}

@@ -23,8 +23,8 @@ type call struct {
 
 // result is struct seccomp_notif_resp.
 type result struct {
-	id    uint64
-	value int64
+	id uint64
+	_  int64
 	// errno is negative.
 	errno int32
 	flags uint32
@@ -91,7 +91,7 @@ func (l listener) replace(c call, socket, flags int) error {
 
 // canReplace reports whether the kernel knows replace, and so also resume, which is older.
 func (l listener) canReplace() bool {
-	return errors.Is(l.replace(call{}, int(l), 0), unix.ENOENT) //nolint:gosec // a descriptor has 32 bits
+	return errors.Is(l.replace(call{}, int(l), 0), unix.ENOENT)
 }
 
 // wakeOnCallersCPU makes the switches between a caller and this process faster, from Linux 6.6 on.
@@ -99,4 +99,4 @@ func (l listener) wakeOnCallersCPU() {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(l), unix.SECCOMP_IOCTL_NOTIF_SET_FLAGS, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
 }
 
-func (l listener) close() error { return unix.Close(int(l)) } //nolint:gosec // a descriptor has 32 bits
+func (l listener) close() error { return unix.Close(int(l)) }

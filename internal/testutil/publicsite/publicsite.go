@@ -25,8 +25,10 @@ import (
 )
 
 const (
-	// Address and Address6 are the site's. They are reserved for documentation, like SpareAddress.
-	Address, Address6 = "203.0.113.10", "2001:db8::10"
+	// Address is the site's. It is reserved for documentation, like the next two.
+	Address = "203.0.113.10"
+	// Address6 is the site's too.
+	Address6 = "2001:db8::10"
 	// SpareAddress is for another server of the test.
 	SpareAddress = "203.0.113.20"
 	// Exit is the address from which the proxy connects.
