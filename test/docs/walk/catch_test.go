@@ -44,9 +44,15 @@ await new HttpCrawler({
 func TestClientGuide_UnchangedClientsReachNoSiteDirectly(t *testing.T) {
 	root, _ := readerEnvironment(t)
 	const modules, clientsDir = "/usr/lib/python3/dist-packages/", "TEST_CLIENTS"
-	require(t, "node", "npm", "ps", "java", "chromium", "setpriv", python, modules+"aiohttp/__init__.py", modules+"urllib3/__init__.py")
+	require(t, "node", "npm", "ps", "java", "chromium", "setpriv", python, modules+"aiohttp/__init__.py")
 	if !isolated.Inside() { // npm needs the network.
-		t.Setenv(clientsDir, installClients(t).dir)
+		dir := installClients(t).dir
+		// Debian has changed its urllib3 to trust only the system's bundle.
+		const copyUrllib3 = `cp -r "$("$1")"/lib/python3.??/site-packages/urllib3 "$2"`
+		if out, err := exec.Command("sh", "-c", copyUrllib3, "sh", filepath.Join(root, "hack/python-env"), dir).CombinedOutput(); err != nil {
+			t.Fatalf("urllib3 needs micromamba: %v: %s", err, out)
+		}
+		t.Setenv(clientsDir, dir)
 		isolated.Rerun(t)
 		return
 	}
@@ -55,8 +61,8 @@ func TestClientGuide_UnchangedClientsReachNoSiteDirectly(t *testing.T) {
 	for name, source := range blindClients {
 		site.Write(t, name, source)
 	}
-	const setUp = `cp "$1" . && mkdir node_modules && mount --bind "$2" node_modules`
-	prepare := exec.Command("sh", "-c", setUp, "sh", filepath.Join(root, "bin/epx"), filepath.Join(os.Getenv(clientsDir), "node_modules"))
+	const setUp = `cp -r "$1" "$2/urllib3" . && mkdir node_modules && mount --bind "$2/node_modules" node_modules`
+	prepare := exec.Command("sh", "-c", setUp, "sh", filepath.Join(root, "bin/epx"), os.Getenv(clientsDir))
 	prepare.Dir = site.Dir
 	if out, err := prepare.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
