@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -261,26 +262,47 @@ func TestCatch_AddsLittleTime(t *testing.T) {
 		return
 	}
 
-	// Each way is the best of several alternating runs, of the three medians of printTimes.
-	const ignoring, obeying, keptOpen = 0, 1, 2
-	best := map[string]*[3]time.Duration{"": {time.Hour, time.Hour, time.Hour}, "--allow-direct": {time.Hour, time.Hour, time.Hour}}
-	for range 5 {
-		for flag, times := range best {
-			out, err := r.shell(t, `epx run $LIST --inspect `+flag+` -- program time https://site.test/`).Output()
-			var got [3]time.Duration
-			if _, scanErr := fmt.Sscan(string(out), &got[0], &got[1], &got[2]); err != nil || scanErr != nil {
-				t.Fatalf("%v: %s", err, out)
-			}
-			for i := range got {
-				times[i] = min(times[i], got[i])
-			}
+	caught, free := r.startTimer(t, ""), r.startTimer(t, "--allow-direct")
+	// The two runs take turns, so that a busy moment slows both.
+	medians := func(caughtWay, freeWay int) (with, without time.Duration) {
+		var a, b []time.Duration
+		for range 1000 {
+			a, b = append(a, caught(caughtWay)), append(b, free(freeWay))
 		}
+		slices.Sort(a)
+		slices.Sort(b)
+		t.Logf("%s with catching, and %s without", a[len(a)/2], b[len(b)/2])
+		return a[len(a)/2], b[len(b)/2]
 	}
 
-	caught, free := best[""], best["--allow-direct"]
-	t.Logf("with catching: %v; without: %v", *caught, *free)
-	timing.AtMost(t, "catch_caught_connection", caught[ignoring]-free[obeying], 300*time.Microsecond)
-	timing.AtMost(t, "catch_obeying_connection", caught[obeying]-free[obeying], 300*time.Microsecond)
-	// A tenth is the noise of this measurement.
-	timing.AtMost(t, "catch_obeying_request", caught[keptOpen], free[keptOpen]+free[keptOpen]/10)
+	with, without := medians(ignoringVariables, obeyingVariables)
+	timing.AtMost(t, "catch_caught_connection", with-without, 300*time.Microsecond)
+	with, without = medians(obeyingVariables, obeyingVariables)
+	timing.AtMost(t, "catch_obeying_connection", with-without, 300*time.Microsecond)
+	with, without = medians(onOpenConnection, onOpenConnection)
+	timing.AtMost(t, "catch_obeying_request", with, without+without/20) // The rest is noise.
+}
+
+// startTimer starts a run, and returns a function that times an inspected HTTPS page in it.
+func (r catchRig) startTimer(t *testing.T, flag string) func(way int) time.Duration {
+	cmd := r.shell(t, `exec epx run $LIST --inspect `+flag+` -- program time https://site.test/`)
+	cmd.Cancel = nil // It ends with its input.
+	ways, _ := cmd.StdinPipe()
+	output, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		ways.Close()
+		cmd.Wait()
+	})
+
+	times := bufio.NewReader(output)
+	return func(way int) (took time.Duration) {
+		fmt.Fprintln(ways, way)
+		if _, err := fmt.Fscanln(times, &took); err != nil {
+			t.Fatal(err)
+		}
+		return took
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -217,24 +218,27 @@ func connectUDP(ports []string) error {
 	return nil
 }
 
-// printTimes prints the median nanoseconds of a page on a new connection without and with the
-// proxy variables, and of one on an open connection with them.
+// These are the ways in which printTimes fetches a page.
+const (
+	ignoringVariables = iota
+	obeyingVariables
+	onOpenConnection
+)
+
+// printTimes reads ways, fetches a page in each, and prints the nanoseconds that this has taken.
 func printTimes(urls []string) error {
-	for _, transport := range []*http.Transport{
-		{DisableKeepAlives: true},
-		{DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment},
-		{Proxy: http.ProxyFromEnvironment},
-	} {
-		times := make([]time.Duration, 500)
-		for i := range times {
-			began := time.Now()
-			if _, err := fetch(transport, urls[0]); err != nil {
-				return err
-			}
-			times[i] = time.Since(began)
+	transports := []*http.Transport{
+		ignoringVariables: {DisableKeepAlives: true},
+		obeyingVariables:  {DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment},
+		onOpenConnection:  {Proxy: http.ProxyFromEnvironment},
+	}
+	for ways := bufio.NewScanner(os.Stdin); ways.Scan(); {
+		way, _ := strconv.Atoi(ways.Text())
+		began := time.Now()
+		if _, err := fetch(transports[way], urls[0]); err != nil {
+			return err
 		}
-		slices.Sort(times)
-		fmt.Println(times[len(times)/2].Nanoseconds())
+		fmt.Println(time.Since(began).Nanoseconds())
 	}
 	return nil
 }
