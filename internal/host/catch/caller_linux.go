@@ -87,8 +87,8 @@ func (c call) status() (procfs.ProcStatus, error) {
 
 // borrow returns a descriptor of the caller's own socket, which must be closed.
 func (c call) borrow() (int, error) {
-	process, err := unix.PidfdOpen(int(c.thread), 0)
-	if err != nil { // The caller is not the first thread of its process.
+	process, err := unix.PidfdOpen(int(c.thread), unix.PIDFD_THREAD)
+	if err != nil { // Before Linux 6.9, this needs the ID of the process, which is slow to look up.
 		status, _ := c.status()
 		process, err = unix.PidfdOpen(status.TGID, 0)
 	}
