@@ -13,6 +13,7 @@ var (
 		"setLabels", "setMetadata", "useExternalIp", "updatePolicy", "setServiceAccount", "serviceAccounts", "actAs", "vmExternalIpAccess",
 		"GOOGLE_APPLICATION_CREDENTIALS", "CLUSTER_PROJECT",
 		"PermitOpen", "AllowTcpForwarding", // sshd_config
+		"respectRobotsTxtFile", "PoolManager", "ControlPersist", "SA_RESTART", // Crawlee, urllib3, ssh and sigaction
 		"WithTransport",                // Colly
 		"ignoreDifferences",            // Argo CD
 		"DOWNLOAD_DELAY",               // Scrapy
