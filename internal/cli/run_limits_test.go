@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,14 +14,18 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestRun_RejectsLimitsThatCannotWork(t *testing.T) {
 	dir := t.TempDir()
-	list := "--proxies " + writeFile(t, dir, "list.txt", "127.0.0.1:1\n")
-	elsewhere := " -f " + writeFile(t, dir, "proxy.yaml", `{apiVersion: crawl.example.com/v1alpha1, kind: Proxy,
-  metadata: {name: a, namespace: other}, spec: {mode: External, endpoint: {host: 127.0.0.1, port: 1}}}`)
+	// A run that is wrongly accepted probes only this server.
+	own := servers.Site(t, servers.AnyPort, func(http.ResponseWriter, *http.Request) {})
+	list := "--probe-url " + own + " --proxies " + writeFile(t, dir, "list.txt", own)
+	elsewhere := " -f " + writeFile(t, dir, "proxy.yaml", fmt.Sprintf(`{apiVersion: crawl.example.com/v1alpha1, kind: Proxy,
+  metadata: {name: a, namespace: other}, spec: {mode: External, endpoint: {host: 127.0.0.1, port: %s}, healthCheck: {url: %q}}}`,
+		strings.TrimPrefix(own, "http://127.0.0.1:"), own))
 	cost := " -f " + writeFile(t, dir, "cost.yaml", fivePages)
 
 	for flags, want := range map[string]string{
