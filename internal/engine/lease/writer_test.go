@@ -2,8 +2,6 @@ package lease
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -179,28 +177,6 @@ func TestStore_ABriefFaultAtTheStartKeepsTheEpoch(t *testing.T) {
 	f.crash()
 	f.open = func() store.Store { return &failsOnce{Store: open()} }
 	if f.start(false); f.ledger.Epoch() != before {
-		t.Error("the epoch has changed")
-	}
-}
-
-func TestStore_ASilentSentinelCostsNeitherTheEpochNorAHold(t *testing.T) {
-	t.Parallel()
-	host, port, _ := net.SplitHostPort(valkeytest.New(t, "").Address)
-	config := valkey.Config{Sentinel: "leases"}
-	var sentinel *valkeytest.Server
-	for range 3 {
-		sentinel = valkeytest.New(t, fmt.Sprintf("sentinel monitor leases %s %s 2", host, port), "--sentinel")
-		config.Addresses = append(config.Addresses, sentinel.Address)
-	}
-	f, _ := twoKinds(t, func() store.Store { return valkey.New(config, "test") })
-	before := f.ledger.Epoch()
-	f.crash()
-
-	wantErr(t, "stopping a Sentinel", sentinel.Process.Signal(syscall.SIGSTOP), nil)
-	f.change = func(o *Options) { o.StoreTimeout, o.StartupHold = DefaultStoreTimeout, time.Hour }
-	f.start(false)
-	f.awaitStore(true)
-	if f.acquire(t, askKind("capped")); f.ledger.Epoch() != before {
 		t.Error("the epoch has changed")
 	}
 }

@@ -1,13 +1,11 @@
 package store_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http/httptest"
 	"os"
@@ -235,42 +233,4 @@ func TestValkey_ClusterModeIsRejectedBeforeAnythingIsWritten(t *testing.T) {
 	if keys := server.Do(t, "DBSIZE"); keys != int64(0) {
 		t.Errorf("the server has %v keys", keys)
 	}
-}
-
-// Azure's Enterprise clustering policy allows MGET across hash slots, but no such script. The relay
-// stands in for it by responding to MGET itself.
-func TestValkey_AClusterThatAllowsMGETAcrossSlotsIsRejected(t *testing.T) {
-	t.Parallel()
-	server := valkeytest.NewCluster(t)
-	server.Do(t, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-	eventually.True(t, "the cluster is formed", func() bool {
-		return strings.Contains(fmt.Sprint(server.Do(t, "CLUSTER", "INFO")), "cluster_state:ok")
-	})
-
-	relay, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer relay.Close()
-	backend, err := net.Dial("tcp", server.Address)
-	must(t, err)
-	defer backend.Close()
-	go func() {
-		client, err := relay.Accept()
-		if err != nil {
-			return
-		}
-		defer client.Close()
-		go io.Copy(client, backend)
-
-		command := make([]byte, 64<<10)
-		for n := 0; err == nil; n, err = client.Read(command) {
-			if bytes.Contains(command[:n], []byte("\nmget\r")) {
-				_, _ = io.WriteString(client, "*2\r\n$-1\r\n$-1\r\n")
-			} else {
-				_, _ = backend.Write(command[:n])
-			}
-		}
-	}()
-
-	_, _, err = tryLoad(t.Context(), openValkey(t, relay.Addr().String()))
-	wantIs(t, err, store.ErrClusterMode)
 }

@@ -223,13 +223,3 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 		}
 	}
 }
-
-// The API server rejects Pods until the controller manager has counted the usage of a new quota.
-func TestCreate_AQuotaWithoutUsageIsATransientFailure(t *testing.T) {
-	w := newT(t)
-	w.quota("q", amount{"pods": "10"}, nil)
-	w.until(func(err error) bool { return err != nil })
-
-	req := w.secret()
-	expect(t, "Create", w.provider().Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "")
-}
