@@ -45,6 +45,7 @@ func TestRequestsAndLogs(t *testing.T) {
 	}
 
 	requestsOfAllGateways(u, first, &second)
+	requestsSayWhyThereWasNoExit(u, first)
 	logsOfPods(u)
 	followingSurvivesRestarts(u, first, &second)
 	logsOfAStoppedUp(u)
@@ -107,6 +108,14 @@ func hasAll(out string, texts []string) error {
 		}
 	}
 	return nil
+}
+
+func requestsSayWhyThereWasNoExit(u *user, gateway *url.URL) {
+	pinned := *gateway
+	password, _ := gateway.User.Password()
+	pinned.User = url.UserPassword(gateway.User.Username()+",pin/default/missing", password)
+	u.sendRaw(&pinned, "/pinned")
+	u.awaitOutput([]string{"requests", "--output=json", "--limit=1"}, "/pinned", `"exitRule": "Exit/pin-is-unknown"`)
 }
 
 func requestsOfAllGateways(u *user, first, second *url.URL) {

@@ -39,6 +39,7 @@ the fields, and [How the gateway decides](../../how-the-gateway-decides.md) give
 |---|---|
 | [Retry](#why-another-try-follows) | Why another try follows |
 | [Stop](#why-the-tries-end) | Why the tries end |
+| [Exit](#why-a-request-waits-for-an-exit-or-gets-none) | Why a request waits for an exit, or gets none |
 | [Own](#why-the-gateway-sends-a-request-of-its-own) | Why the gateway sends a request of its own |
 | Any other word | [How a rejection got its verdict](#how-a-rejection-gets-its-verdict) |
 
@@ -67,6 +68,11 @@ func gatewayRules(root string) (string, error) {
 		return "", err
 	}
 
+	withoutExit, err := constantGroups(filepath.Join(dir, "exits/reasons.go"), "Reason")
+	if err != nil {
+		return "", err
+	}
+
 	var verdicts []ruleGroup
 	for _, table := range verdictTables {
 		rows, err := tableRows(filepath.Join(dir, "blocks/rules", table.file), table.name)
@@ -88,6 +94,7 @@ func gatewayRules(root string) (string, error) {
 	return strings.ReplaceAll(rulesIntroduction, "~", "`") +
 		rulesSection("Why another try follows", retries) +
 		rulesSection("Why the tries end", stops) +
+		rulesSection("Why a request waits for an exit, or gets none", withoutExit) +
 		rulesSection("Why the gateway sends a request of its own", reasons) +
 		rulesSection("How a rejection gets its verdict", verdicts), nil
 }

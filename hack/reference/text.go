@@ -41,7 +41,9 @@ func withoutName(name, comment string) string {
 		return comment
 	}
 
-	if m := nounPhrase.FindStringSubmatch(rest); m != nil {
+	if statement, ok := strings.CutPrefix(rest, "means that "); ok {
+		rest = statement
+	} else if m := nounPhrase.FindStringSubmatch(rest); m != nil {
 		rest = m[1]
 	} else if !verbPhrase.MatchString(rest) {
 		return "`" + strings.Trim(name, "`") + "` " + rest

@@ -70,6 +70,8 @@ type RecentRequest struct {
 	// StopRule names the rule that gave the request up. Like all names of the gateway's rules and
 	// reasons, it is for people to look up, and can change in any release.
 	StopRule string `json:"stopRule,omitempty"`
+	// ExitRule names the last reason for which the request waited for an exit, or got none.
+	ExitRule string `json:"exitRule,omitempty"`
 	// OwnRequests holds up to 32 requests that the gateway has so far sent on its own because of this
 	// request, and OmittedOwnRequests counts the others.
 	OwnRequests        []OwnRequest `json:"ownRequests,omitempty"`

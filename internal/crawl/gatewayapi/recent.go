@@ -94,6 +94,8 @@ type RecentRequest struct {
 	Omitted int `json:"omitted,omitzero"`
 	// StopRule names the rule that has given the request up.
 	StopRule string `json:"stopRule,omitzero"`
+	// ExitRule names the last reason for which the request has waited for an exit or has got none.
+	ExitRule string `json:"exitRule,omitzero"`
 	// Own holds the requests of the gateway's own that this request has caused so far.
 	Own []OwnRequest `json:"own,omitempty"`
 	// OmittedOwn counts the requests that are left out of Own.

@@ -153,6 +153,7 @@ func TestRequests_BoundsTheNamesAndOwnRequestsThatAGatewaySends(t *testing.T) {
 	name := strings.Repeat("n", 5000)
 	long := pageOf("team", "/a", 0)
 	long.StopRule = name
+	long.ExitRule = name
 	long.Tries = []gatewayapi.RecentTry{{Ending: long.Ending, VerdictRule: name, NextRules: name}}
 	long.Own = slices.Repeat([]gatewayapi.OwnRequest{{Reason: name, Try: -1, Proxy: name, Result: gatewayapi.OK}}, 40)
 	long.OmittedOwn = 1
@@ -161,10 +162,10 @@ func TestRequests_BoundsTheNamesAndOwnRequestsThatAGatewaySends(t *testing.T) {
 	got := f.wantPaths(t, testToken, "", "/a").Requests[0]
 	try, own := got.Tries[0], got.OwnRequests[0]
 	sizes := []int{
-		len(got.StopRule), len(try.VerdictRule), len(try.NextRules), len(own.Reason), len(own.Proxy),
+		len(got.StopRule), len(got.ExitRule), len(try.VerdictRule), len(try.NextRules), len(own.Reason), len(own.Proxy),
 		own.TryNumber, len(got.OwnRequests), got.OmittedOwnRequests,
 	}
-	if want := []int{64, 64, 256, 64, maxNameBytes, 0, 32, 9}; !slices.Equal(sizes, want) {
+	if want := []int{64, 64, 64, 256, 64, maxNameBytes, 0, 32, 9}; !slices.Equal(sizes, want) {
 		t.Errorf("got %v, want %v", sizes, want)
 	}
 }

@@ -33,6 +33,7 @@ type requestView struct {
 	Tries        []tryView `json:"tries"`
 	OmittedTries int       `json:"omittedTries,omitzero"`
 	StopRule     string    `json:"stopRule,omitzero"`
+	ExitRule     string    `json:"exitRule,omitzero"`
 
 	OwnRequests        []ownRequestView `json:"ownRequests,omitempty"`
 	OmittedOwnRequests int              `json:"omittedOwnRequests,omitzero"`
@@ -78,7 +79,7 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 		Method: clipped(r.Method, maxWordBytes), Host: clipped(r.Host, maxNameBytes),
 		Path:       clipped(path, gatewayapi.MaxRecentPath),
 		endingView: viewOfEnding(r.Ending), OmittedTries: max(r.Omitted, 0) + len(r.Tries) - len(tries),
-		StopRule: clipped(r.StopRule, maxWordBytes),
+		StopRule: clipped(r.StopRule, maxWordBytes), ExitRule: clipped(r.ExitRule, maxWordBytes),
 	}
 	v.WaitMillis = min(max(int64(r.Waited), 0), v.DurationMillis)
 	if r.Moved != "" {

@@ -111,7 +111,7 @@ func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 		return choice{action: ask}, true
 	case standing.Access == blocks.AwaitsControl:
 		return c.awaitCheck(), true
-	case standing.Access == blocks.AwaitsTest && !standing.Unusable && standing.Until.Sub(c.now) <= c.forPause(pause):
+	case standing.Access == blocks.AwaitsTest && !standing.Unusable && !standing.Until.After(c.forPause(pause)):
 		return c.awaitPause(pause), true
 	}
 

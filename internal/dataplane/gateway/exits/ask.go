@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -104,11 +105,13 @@ func (c *chooser) tierBars() (bars []policy.Bar) {
 // never ask.
 func (s *Search) ask(ctx context.Context, call *leaseCall) choice {
 	resp, err := s.send(ctx, call)
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	s.chooser.at(s.m.o.Clock.Now())
-	s.chooser.asked = true
-	return s.chooser.settle(call, resp, err)
+	if call.Request.Wait > 0 {
+		s.noteWait(LeasePending, call.Sent)
+	}
+	c := s.lock()
+	defer s.unlock()
+	c.asked = true
+	return c.settle(call, resp, err)
 }
 
 // send makes the lease call. If the client leaves, send cancels the call, which removes it from the
@@ -139,7 +142,7 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 
 	switch {
 	case errors.Is(err, context.Canceled):
-		return rejectWith(because(NothingFree))
+		return refuse(NothingFree)
 	case err != nil && c.inSession():
 		if resumed := c.resume(false); resumed.action != ask {
 			return resumed
@@ -152,9 +155,9 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 	case resp.Refusal == gatewayapi.NothingMatches:
 		return c.nothingMatches(call, resp.CountryHint)
 	case resp.Refusal == gatewayapi.NothingFree:
-		return waitFor(call.changed, 0, because(NothingFree))
+		return c.waitFor(call.changed, NothingFree)
 	}
-	return rejectWith(because(operatorReasons[resp.Refusal]))
+	return refuse(cmp.Or(operatorReasons[resp.Refusal], NothingFree)) // only a newer operator has other refusals
 }
 
 func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choice {
@@ -179,11 +182,13 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 			return used
 		}
 		if !surveyed { // the next lease request will exclude the exits that are held back
-			return again
+			atOnce := make(chan struct{})
+			close(atOnce)
+			return c.waitFor(atOnce, LeasePending)
 		}
 	}
 
 	// The operator's ledger is ahead of the gateway's view or behind it, so wait for the update
 	// that is on its way.
-	return waitFor(call.changed, callTimeout, because(NothingFree))
+	return c.waitFor(call.changed, LeasePending)
 }

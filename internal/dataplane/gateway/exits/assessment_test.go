@@ -187,7 +187,7 @@ func TestStatedPause_OfASmallHostThatHasNeverServed(t *testing.T) {
 		g.pauses("a", 10*time.Minute)
 		g.crawlsBroadly("a")
 		g.pass(2 * time.Minute)
-		g.page().isRefused(exits.RateLimited)
+		g.page().isRefused(exits.Paused)
 	})
 
 	story(t, "is waited out if it is shorter, and the host was met before the crawl was broad", func(g *gateway) {
@@ -207,7 +207,7 @@ func TestStatedPause_OfASiteThatHasServed(t *testing.T) {
 		for i := range 5000 {
 			g.page(at(fmt.Sprintf("host%d.test", i))).gets("a").ends(exits.Conclusion{})
 		}
-		g.page().isRefused(exits.RateLimited)
+		g.page().isRefused(exits.Paused)
 	})
 }
 

@@ -3,7 +3,6 @@ package exits
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
@@ -19,7 +18,7 @@ const (
 	use
 	// reject gives up with choice.refusal.
 	reject
-	// wait chooses again when choice.changed is closed. If the time runs out first, it gives up
+	// wait chooses again when choice.changed is closed. If choice.until comes first, it gives up
 	// with choice.refusal.
 	wait
 )
@@ -29,44 +28,15 @@ type choice struct {
 	try     *Try
 	refusal *Refusal
 	changed <-chan struct{}
-	// overtime is how long the request waits beyond its own deadline, for something that is already
-	// on its way.
-	overtime time.Duration
-	call     *leaseCall
-	// forCheck says that the request waits for the result of a control request, which tests an exit.
-	forCheck bool
+	until   time.Time
+	call    *leaseCall
 	// sleeps says that the request does not look for an exit until earlier requests have left its
 	// waitQueue. The channel in the field changed then signals when it should look again.
 	sleeps bool
 }
 
-// cause says what the request waits for, if the choice is to wait or to ask.
-func (c *choice) cause() gatewayapi.WaitCause {
-	switch {
-	case c.action == ask:
-	case c.forCheck, c.refusal.Reason == RateLimited, c.refusal.Reason == SiteDown:
-		return gatewayapi.ForPause
-	case c.refusal.Reason == OverBudget:
-		return gatewayapi.ForBudget
-	case c.refusal.Reason == NotReady:
-		return gatewayapi.ForOperator
-	}
-	return gatewayapi.ForExit
-}
-
-// again is the choice that makes the request choose again at once.
-var again = func() choice {
-	closed := make(chan struct{})
-	close(closed)
-	return waitFor(closed, callTimeout, because(NothingFree))
-}()
-
-func useTry(t *Try) choice         { return choice{action: use, try: t} }
-func rejectWith(r *Refusal) choice { return choice{action: reject, refusal: r} }
-
-func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *Refusal) choice {
-	return choice{action: wait, changed: changed, overtime: overtime, refusal: otherwise}
-}
+func useTry(t *Try) choice   { return choice{action: use, try: t} }
+func refuse(r Reason) choice { return choice{action: reject, refusal: because(r)} }
 
 // chooser decides, during one call of Search.Acquire, which exit the request uses or what it waits for.
 type chooser struct {
@@ -102,12 +72,6 @@ func (c *chooser) waitsUntil() time.Time {
 
 func (c *chooser) left() time.Duration { return c.deadline.Sub(c.now) }
 
-// awaitChange returns the choice to wait for the next change and then choose again. The request
-// waits until its deadline plus overtime, and is then refused with otherwise.
-func (c *chooser) awaitChange(overtime time.Duration, otherwise *Refusal) choice {
-	return waitFor(c.m.waiting.changed, overtime, otherwise)
-}
-
 // decide says what the request does next, judging only by the gateway's own view of the proxies.
 func (c *chooser) decide() choice {
 	v := c.m.view
@@ -115,14 +79,14 @@ func (c *chooser) decide() choice {
 	var local choice
 	switch {
 	case !v.IsFresh(c.now):
-		return rejectWith(because(NotReady))
+		return refuse(NotReady)
 	case login == nil:
-		return rejectWith(because(InvalidCredentials))
+		return refuse(InvalidCredentials)
 	case c.request.isRefusedBy(v.HostsOf(c.client)):
-		return rejectWith(because(HostNotAllowed))
+		return refuse(HostNotAllowed)
 	case login.Contradicts(&c.client.Filter):
 		// one proxy could offer choices that satisfy each of two conflicting selectors
-		return rejectWith(because(NothingMatches))
+		return refuse(NothingMatches)
 	case len(c.beside) > 0 && c.request.keepsExit():
 		local = c.sameExit()
 	case c.client.Pin != "":
@@ -151,7 +115,7 @@ func (c *chooser) decide() choice {
 		return c.withoutOperator(c.m.waiting.changed)
 	}
 	if c.asked && c.left() > 0 && !c.mayQueue() { // the operator would only refuse again
-		return c.awaitChange(0, because(NothingFree))
+		return c.waitFor(c.m.waiting.changed, NothingFree)
 	}
 	return choice{action: ask, call: c.prepareCall(login, avoid)}
 }
@@ -159,23 +123,23 @@ func (c *chooser) decide() choice {
 func (c *chooser) pinned() choice {
 	p := c.m.view.Proxy(c.client.Pin)
 	if p == nil {
-		return rejectWith(because(PinUnknown))
+		return refuse(PinUnknown)
 	}
 
 	switch c.eligible(anyExitOf(p), unseen|unwanted|unavailable|wrongTier|tooCostly) {
 	case noObstacle:
 	case unavailable:
-		return rejectWith(because(PinUnavailable))
+		return refuse(PinUnavailable)
 	case tooCostly:
-		return rejectWith(because(PricedPerRequest))
+		return refuse(PricedPerRequest)
 	case wrongTier:
-		return rejectWith(because(AboveMaxTier))
+		return refuse(AboveMaxTier)
 	default:
-		return rejectWith(because(PinUnknown))
+		return refuse(PinUnknown)
 	}
 
 	if c.request.Affinity != nil && !c.followWithin(p) {
-		return rejectWith(because(PinUnavailable))
+		return refuse(PinUnavailable)
 	}
 	if closed := p.ClosedBudget(c.client.Payer(), c.now); closed != nil {
 		return c.awaitBudget(closed)

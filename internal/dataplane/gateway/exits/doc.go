@@ -27,6 +27,9 @@
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions
 //     and caps.
 //
+// reasons.go names every reason for which a request waits or gets no exit. The pure function
+// hold.decide (hold.go) says which of the two it does, and Search.poll (waiting.go) acts on that.
+//
 // In a long list, that best proxy is picked before its request arrives, and connects in the
 // background (ahead.go). It then waits in a queue of its host (ahead_queues.go).
 //

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
@@ -21,7 +22,6 @@ func (c *chooser) heldBack(s *survey) choice {
 		return c.withoutWaiting(s)
 	}
 
-	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left()
 	// Only the end of the pause is worth waiting for if no ban can end sooner, or if the site is
 	// down and no new exit is on its way.
 	onlyPauseMatters := !s.cooling && s.trial.IsZero() || !s.pause.down.IsZero() && !s.replacing
@@ -32,16 +32,14 @@ func (c *chooser) heldBack(s *survey) choice {
 		return c.awaitCheck()
 	case !s.groupLeft && s.unpaid != nil:
 		return c.awaitBudget(s.unpaid)
-	case noTrialInTime && !c.need.Responded:
+	case !s.groupLeft && s.trial.After(c.deadline):
 		return c.awaitLastResort(s)
-	case noTrialInTime:
-		return rejectWith(because(NothingFree))
 	case s.pause.until.IsZero():
-		return c.awaitChange(0, because(NothingFree))
+		return c.waitFor(c.m.waiting.changed, AllBlocked)
 	case onlyPauseMatters, c.left() <= 0:
 		return c.awaitPause(s.pause)
 	}
-	return c.awaitChange(0, rateLimited(s.pause.until.Sub(c.now)))
+	return c.await(hold{Reason: Paused, RetryAfter: s.pause.until.Sub(c.now), deadline: c.deadline})
 }
 
 // withoutWaiting decides what a best-effort request (Page.BestEffort) does when its exits are held
@@ -53,9 +51,9 @@ func (c *chooser) withoutWaiting(s *survey) choice {
 	case !s.pause.until.IsZero():
 		return c.awaitPause(s.pause)
 	case len(s.avoid) > 0: // the site refuses these exits for other requests, and a tunnel would try them all the same
-		return rejectWith(advising(LastResort))
+		return choice{action: reject, refusal: &Refusal{Reason: AllBlocked, Advice: LastResort}}
 	case s.cooling:
-		return rejectWith(because(NothingFree))
+		return refuse(NothingFree)
 	}
 	return choice{action: ask}
 }
@@ -63,9 +61,7 @@ func (c *chooser) withoutWaiting(s *survey) choice {
 // awaitCheck makes the request wait for the result of a control request that is testing an exit. It
 // does so even if the request would not wait for a new exit.
 func (c *chooser) awaitCheck() choice {
-	waiting := c.awaitChange(max(c.request.Page.Deadline.Sub(c.now)-c.left(), 0)+callTimeout, because(NothingFree))
-	waiting.forCheck = true
-	return waiting
+	return c.await(hold{Reason: Checking, deadline: policy.Later(c.request.Page.Deadline, c.deadline)})
 }
 
 // pause describes a period in which one exit must not be used for a site.
@@ -98,45 +94,40 @@ func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Availability) pause {
 	}
 }
 
-// forPause returns how long the request may wait for the end of the pause p. An outage delays a
+// forPause returns until when the request may wait for the end of the pause p. An outage delays a
 // client only once, unless it has interrupted the crawl and so counts as any other pause.
-func (c *chooser) forPause(p pause) time.Duration {
+func (c *chooser) forPause(p pause) time.Time {
 	if c.waitsOutPause(p) {
-		return c.request.Page.Deadline.Sub(c.now)
+		return c.request.Page.Deadline
 	}
 	return c.forFirstWait(p)
 }
 
 // forFirstWait is forPause if the client's wait counts from the start of an outage.
-func (c *chooser) forFirstWait(p pause) time.Duration {
-	if p.hopeless && c.need.Responded { // such a request gets only quick retries
-		return 0
+func (c *chooser) forFirstWait(p pause) time.Time {
+	switch {
+	case p.hopeless && c.need.Responded: // such a request gets only quick retries
+		return c.now
+	case p.isOutage():
+		return timing.Earliest(c.request.Page.Deadline, p.down.Add(c.client.Wait))
 	}
-
-	deadline := c.request.Page.Deadline
-	if p.isOutage() {
-		deadline = timing.Earliest(deadline, p.down.Add(c.client.Wait))
-	}
-	return deadline.Sub(c.now)
+	return c.request.Page.Deadline
 }
 
 // awaitPause makes the request wait for the end of the exit's pause p if the pause ends within the
 // time that forPause allows, even if the request would not wait for a new exit.
 func (c *chooser) awaitPause(p pause) choice {
-	left, patience := p.until.Sub(c.now), c.forPause(p)
-	refusal := rateLimited(left)
-	if p.isOutage() {
-		refusal.Reason = SiteDown
+	h := hold{
+		Reason: Paused, RetryAfter: p.until.Sub(c.now), end: p.until, deadline: c.forPause(p),
+		neverWaits: c.request.Page.BestEffort, waitsOut: c.waitsOutPause(p),
 	}
-
-	isWorthWaiting := left <= patience || c.waitsOutPause(p)
-	if p.hopeless && !isWorthWaiting && !c.request.isRobots() { // the user is told of such hosts
+	if p.isOutage() {
+		h.Reason = SiteDown
+	}
+	if p.hopeless && h.end.After(h.deadline) && !c.request.isRobots() { // the user is told of such hosts
 		c.request.crawled.GiveUp(p.namespace, breadth.OwnExit)
 	}
-	if c.request.Page.BestEffort || !isWorthWaiting {
-		return rejectWith(refusal)
-	}
-	return c.awaitChange(patience-c.left(), refusal)
+	return c.await(h)
 }
 
 // waitsOutPause is waitsOut for the pause p, which may be one of many in an outage.

@@ -46,13 +46,13 @@ func (l *lastResorts) take(principal, site string, now time.Time) bool {
 // awaitLastResort decides what a request does if the site has blocked all its groups of proxies for
 // longer than it may wait. The request may be sent despite the block, wait, or be refused.
 func (c *chooser) awaitLastResort(s *survey) choice {
-	switch {
-	case s.refusingSite == "": // only vendors prohibit the site, so the request does not reach it
-		return rejectWith(advising(LastResort))
-	case c.m.lastResorts.take(c.client.Principal, s.refusingSite, c.now):
-		return rejectWith(advising(LastResort))
-	case c.waitsOut(s.refusingSite, s.trial):
-		return c.awaitChange(0, because(NothingFree))
+	h := hold{
+		Reason: AllBlocked, end: s.trial, deadline: c.deadline,
+		neverWaits: c.need.Responded, waitsOut: c.waitsOut(s.refusingSite, s.trial),
 	}
-	return rejectWith(because(NothingFree))
+	// Without a refusing site, only vendors prohibit the site, so the request does not reach it.
+	if !h.neverWaits && (s.refusingSite == "" || c.m.lastResorts.take(c.client.Principal, s.refusingSite, c.now)) {
+		h.Advice = LastResort
+	}
+	return c.await(h)
 }

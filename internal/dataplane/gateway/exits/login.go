@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
@@ -33,8 +32,9 @@ func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 	if a.At.IsZero() && !mustQueue {
 		return t, nil
 	}
-	if refusal := s.beginLoginWait(t, a.Turn); refusal != nil {
-		return nil, refusal
+	next := s.choice(func() choice { return s.chooser.atLogin(t, &a) })
+	if next.action == reject {
+		return nil, next.refusal
 	}
 	defer s.stopWaiting()
 
@@ -42,11 +42,9 @@ func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 		return nil, s.awaitLoginTurn(ctx, t, a.queue)
 	}
 
-	timing.Wait(ctx, s.m.o.Clock, a.changed, timing.Earliest(a.At, s.request.Page.Deadline))
-	if ctx.Err() != nil || !s.keepsWaiting() {
-		return nil, because(NothingFree)
-	}
-	return nil, nil
+	next.until = timing.Earliest(a.At, next.until)
+	s.await(ctx, &next)
+	return nil, s.interruption(ctx)
 }
 
 func (s *Search) admitLogin(t *Try) loginAdmission {
@@ -58,36 +56,27 @@ func (s *Search) admitLogin(t *Try) loginAdmission {
 	return loginAdmission{Turn: turn, queue: described.LoginKey(), changed: m.waiting.changed}
 }
 
-// beginLoginWait ends t. It refuses the request if requests with its credentials are paused at the
-// site beyond its deadline, unless it should wait until that deadline anyway (see waitsOut).
-func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
-	m := s.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	now, deadline := m.o.Clock.Now(), s.request.Page.Deadline
-	m.unregister(t, now)
-	waitsOut := now.Before(deadline) && s.chooser.at(now).waitsOut(t.Site().Key, turn.End)
-	if turn.At.After(deadline) && !waitsOut {
-		return rateLimited(policy.Later(turn.At, turn.End).Sub(now))
-	}
-	m.waiting.add(s, gatewayapi.ForPause, now)
-	return nil
+// atLogin ends t, and decides whether the request waits until the site allows its credentials again.
+func (c *chooser) atLogin(t *Try, a *loginAdmission) choice {
+	c.m.unregister(t, c.now)
+	return hold{
+		Reason: LoginLimited, RetryAfter: policy.Later(a.At, a.End).Sub(c.now),
+		end: a.At, deadline: c.request.Page.Deadline, waitsOut: c.waitsOut(t.Site().Key, a.End),
+	}.decide(a.changed, c.now)
 }
 
 // awaitLoginTurn makes the request wait in the pacing queue for the rate limit that the site was
 // found to put on its credentials. t is the request's try, which has already ended.
 func (s *Search) awaitLoginTurn(ctx context.Context, t *Try, queue blocks.Key) *Refusal {
 	s.turns.queued = cmp.Or(s.turns.queued, s.m.o.Clock.Now())
-	turn := s.m.o.Pacing.Await(ctx, &pacing.Request{
+	turn := s.awaitQueue(ctx, LoginLimited, &pacing.Request{
 		Site: queue, Host: t.subject.Host, Principal: t.client.Principal,
 		Line:    pacing.Line{Exit: wholeLogin[0].ID, Inspected: true},
 		Arrived: s.turns.queued, Deadline: s.request.Page.Deadline, Received: s.request.Received,
-		Offer:   func(int) ([]pacing.Exit, bool) { return wholeLogin, false },
-		GivesUp: func() bool { return s.m.delaysStop(s.request.Received) },
-	}, s.request.Peer.Left)
+		Offer: func(int) ([]pacing.Exit, bool) { return wholeLogin, false },
+	})
 	if turn.Result != pacing.Granted {
-		return rateLimited(turn.RetryAfter)
+		return &Refusal{Reason: LoginLimited, RetryAfter: turn.RetryAfter}
 	}
 
 	s.turns.receipt = turn.Receipt

@@ -221,8 +221,8 @@ func TestHigherTier_IsUsedOnlyIfTheLowerIsNotWorthWaitingFor(t *testing.T) {
 	tiers("a long pause moves pages up, but no images and no parts of other sites", func(g *gateway) {
 		g.pauses("a", time.Minute)
 		g.page().gets("dear")
-		g.page(image).isRefused(exits.RateLimited)
-		g.page(bestEffort).isRefused(exits.RateLimited)
+		g.page(image).isRefused(exits.Paused)
+		g.page(bestEffort).isRefused(exits.Paused)
 		g.tunnel().gets("a")
 	})
 

@@ -42,8 +42,8 @@ func TestCrawlDelay_PacesPagesAndIsNamedInRefusals(t *testing.T) {
 		g.crawlDelay = 3 * time.Second
 		g.setSite(site.Spec{Robots: "crawler"})
 		g.serves("a")
-		g.page(image).gets("a")
-		g.page().getsAfter("a", 3*time.Second)
+		expect(g, "the reason", g.page(image).gets("a").search.Reason(), "")
+		expect(g, "the reason", g.page().getsAfter("a", 3*time.Second).search.Reason(), exits.RateLimited)
 	})
 
 	story(t, "is named in a refusal that it has caused", func(g *gateway) {
@@ -199,7 +199,7 @@ func TestRatePerExit_PacesEachExitSeparately(t *testing.T) {
 		g.set("dear", tier(1))
 		g.setSite(ratePerExit(60))
 		g.serves("a")
-		expect(g, "the advice", g.page().isRefused(exits.NothingFree).Advice, exits.HigherTier)
+		expect(g, "the advice", g.page().isRefused(exits.RateLimited).Advice, exits.HigherTier)
 		g.page(image).isRefused(exits.RateLimited)
 	})
 

@@ -14,7 +14,7 @@ import (
 // Refusal says why a request gets no exit.
 type Refusal struct {
 	Reason Reason
-	// RetryAfter is set for the reasons RateLimited, SiteDown and VendorLimited.
+	// RetryAfter is set for a pause, an outage and a rate limit.
 	RetryAfter time.Duration
 	// Budget is set for the reason OverBudget.
 	Budget accounting.BudgetStatus
@@ -46,60 +46,9 @@ const (
 	WaitAfterAll
 )
 
-// Reason is the kind of a Refusal.
-type Reason uint8
-
-// The values of Reason say why a request gets no exit.
-const (
-	// NothingFree means that every matching proxy is at capacity, in cooldown or unavailable.
-	NothingFree Reason = iota
-	NothingMatches
-	// NotReady means that the request needs the operator, which cannot be reached.
-	NotReady
-	InvalidCredentials
-	// TooManySessions means that the principal has reached the gateway's limit on sessions.
-	TooManySessions
-	// TooManyLeases means that the operator's limit on leases has been reached.
-	TooManyLeases
-	SessionMismatch
-	SessionLost
-	PinUnknown
-	PinUnavailable
-	AboveMaxTier
-	// Barred means that the exit of the session is in a namespace of Query.Barred.
-	Barred
-	RateLimited
-	// SiteDown means that the site has failed through every exit for longer than the request may wait.
-	SiteDown
-	OverBudget
-	// AccountExhausted means that the vendors of all matching proxies have reported that their
-	// accounts are exhausted.
-	AccountExhausted
-	// HostNotAllowed means that the principal's list of allowed hosts has changed while the request
-	// waited, and now excludes its host.
-	HostNotAllowed
-	// PricedPerRequest means that the request may not use its only proxies, because they have a
-	// price per request.
-	PricedPerRequest
-	// VendorLimited means that a proxy vendor's own rate limit lasts for longer than the request
-	// may wait.
-	VendorLimited
-)
-
 func because(r Reason) *Refusal { return &Refusal{Reason: r} }
 
-func advising(a Advice) *Refusal { return &Refusal{Reason: NothingFree, Advice: a} }
-
-func rateLimited(after time.Duration) *Refusal {
-	return &Refusal{Reason: RateLimited, RetryAfter: after}
-}
-
-func overBudget(a *accounting.BudgetAccount, now time.Time) *Refusal {
-	return &Refusal{Reason: OverBudget, Budget: a.Status(now)}
-}
-
-// operatorReasons maps the operator's refusals to reasons. A refusal that only a newer operator
-// knows maps to the zero value, NothingFree.
+// operatorReasons maps the operator's refusals to reasons.
 var operatorReasons = map[gatewayapi.Refusal]Reason{
 	gatewayapi.SessionMismatch: SessionMismatch,
 	gatewayapi.SessionLost:     SessionLost,
@@ -145,14 +94,11 @@ func (c *candidates) costBars() (b costBars) {
 // awaitBudget rejects a request that needs a spent Budget, and lets the request wait if the Budget
 // is not spent but only lacks an allowance from the operator.
 func (c *chooser) awaitBudget(a *accounting.BudgetAccount) choice {
-	switch refusal := overBudget(a, c.now); {
-	case refusal.Budget.State == budget.Spent:
-		return rejectWith(refusal)
-	case !refusal.Budget.Reported:
-		return c.awaitChange(callTimeout, refusal)
-	default:
-		return c.awaitChange(0, refusal)
+	status, deadline := a.Status(c.now), c.deadline
+	if !status.Reported {
+		deadline = deadline.Add(callTimeout)
 	}
+	return c.await(hold{Reason: OverBudget, Budget: status, deadline: deadline, neverWaits: status.State == budget.Spent})
 }
 
 // nothingMatches decides what a request does if the operator has no proxy for it, not even a busy proxy.
@@ -161,15 +107,15 @@ func (c *chooser) nothingMatches(call *leaseCall, countryHint string) choice {
 	case b.budget != nil:
 		return c.awaitBudget(b.budget)
 	case call.budgeted && b.others: // the Budget has refilled meanwhile
-		return waitFor(call.changed, 0, because(NothingFree))
+		return c.waitFor(call.changed, NothingFree)
 	case b.perRequest:
-		return rejectWith(because(PricedPerRequest))
+		return refuse(PricedPerRequest)
 	case b.tier:
-		return rejectWith(because(AboveMaxTier))
+		return refuse(AboveMaxTier)
 	case b.unavailable != nil:
 		return c.awaitBudget(b.unavailable)
 	}
-	return rejectWith(&Refusal{Reason: NothingMatches, Detail: countryHint})
+	return choice{action: reject, refusal: &Refusal{Reason: NothingMatches, Detail: countryHint}}
 }
 
 // withoutOperator decides what a request does if it has found no proxy and the operator cannot be
@@ -178,33 +124,30 @@ func (c *chooser) withoutOperator(changed <-chan struct{}) choice {
 	if b := c.costBars(); b.budget != nil && !b.others {
 		return c.awaitBudget(b.budget)
 	}
-	return waitFor(changed, 0, because(NotReady))
+	return c.waitFor(changed, NotReady)
 }
 
-// explainShortage says why no proxy is free. It names a Budget that keeps the request from a proxy,
-// or else the vendor's reason if the accounts of all proxies are exhausted.
-func (s *Search) explainShortage() *Refusal {
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-
-	c := s.chooser.at(s.m.o.Clock.Now())
+// explainShortage returns the deeper cause of a shortage of exits, or nil. That is a Budget which
+// keeps the request from a proxy, or else the vendor's reason if the accounts of all proxies are
+// exhausted.
+func (c *candidates) explainShortage() *Refusal {
 	switch b := c.costBars(); {
 	case b.budget != nil:
-		return overBudget(b.budget, c.now)
+		return &Refusal{Reason: OverBudget, Budget: b.budget.Status(c.now)}
 	case b.unavailable != nil && !b.others && b.unavailable.Status(c.now).State == budget.Spent:
-		return overBudget(b.unavailable, c.now)
+		return &Refusal{Reason: OverBudget, Budget: b.unavailable.Status(c.now)}
 	}
 
-	for k := range s.m.view.Kinds(c.client) {
+	for k := range c.m.view.Kinds(c.client) {
 		if !k.Exhausted {
-			return because(NothingFree)
+			return nil
 		}
 	}
 
-	for p := range s.m.view.ClassOf(c.client).Exhausted() {
+	for p := range c.m.view.ClassOf(c.client).Exhausted() {
 		if c.client.Wants(p) {
 			return &Refusal{Reason: AccountExhausted, Detail: p.Spec.Name + ": " + p.Spec.Exhausted}
 		}
 	}
-	return because(NothingFree)
+	return nil
 }

@@ -1,11 +1,11 @@
 package exits
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
 // Search finds the exits for one request. It keeps the request's place among those that wait, but
@@ -17,6 +17,8 @@ type Search struct {
 	chooser chooser
 	waiting waitState
 	turns   turnState
+	// reason is why the request has last waited for an exit, or has got none.
+	reason Reason
 	// usesAhead says that the request has had no try yet, and that its first try may use a connection
 	// that was opened ahead.
 	usesAhead bool
@@ -46,6 +48,19 @@ func (s *Search) candidatesLocked(need *Need, now time.Time) *candidates {
 	return s.chooser.at(now)
 }
 
+// lock takes the Manager's mutex, and returns the request's chooser, which is valid until unlock.
+func (s *Search) lock() *chooser {
+	s.m.mu.Lock()
+	s.chooser.at(s.m.o.Clock.Now())
+	return &s.chooser
+}
+
+func (s *Search) unlock() { s.m.mu.Unlock() }
+
+// Reason returns why the request has last waited for an exit, or has got none. It is empty if
+// neither has happened.
+func (s *Search) Reason() Reason { return s.reason }
+
 // Acquire begins a try, which its caller must end. It blocks while it waits for an exit or for a
 // turn at a paced site, but not once ctx has ended or the client has left.
 func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
@@ -64,6 +79,7 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 
 		switch {
 		case refusal != nil:
+			s.reason = refusal.Reason
 			return nil, s.reconsider(refusal)
 		case t != nil && (!t.admission.isTest || t.beginTest()):
 			t.sent = s.m.o.Clock.Now()
@@ -77,7 +93,8 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 			return nil, because(NothingFree)
 		}
 	}
-	return nil, because(NothingFree)
+	s.reason = Interrupted
+	return nil, because(Interrupted)
 }
 
 // reconsider adds the advice WaitAfterAll to the refusal of a request that has not waited, if an
@@ -88,9 +105,9 @@ func (s *Search) reconsider(refusal *Refusal) *Refusal {
 		return refusal
 	}
 
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	if s.chooser.at(s.m.o.Clock.Now()).passedExitMayBeAtFault() {
+	c := s.lock()
+	defer s.unlock()
+	if c.passedExitMayBeAtFault() {
 		refusal.Advice = WaitAfterAll
 	}
 	return refusal
@@ -98,50 +115,26 @@ func (s *Search) reconsider(refusal *Refusal) *Refusal {
 
 // choose finds an exit and begins a try through it, without regard to the site's rate limits.
 func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
-	defer s.stopWaiting()
-	c := &s.chooser
-	c.deadline = time.Time{}
-	c.asked = false
-
-	for {
-		next := s.decide()
-		if next.action == ask {
-			next = s.ask(ctx, next.call)
-		}
-		if next.action == wait && s.await(ctx, &next) && s.keepsWaiting() {
-			continue
-		}
-		if r := next.refusal; r != nil && r.Reason == NothingFree && r.Advice == NoAdvice {
-			return nil, s.explainShortage()
-		}
-		return next.try, next.refusal
+	s.chooser.deadline = time.Time{}
+	s.chooser.asked = false
+	next := s.poll(ctx, s.decideLocked)
+	if r := next.refusal; r == nil || r.Advice != NoAdvice || !waits[r.Reason].isShortage {
+		return next.try, r
 	}
+
+	c := s.lock()
+	defer s.unlock()
+	return nil, cmp.Or(c.explainShortage(), next.refusal)
 }
 
-// await waits as next says, and reports whether the request should choose again.
-func (s *Search) await(ctx context.Context, next *choice) bool {
-	until := s.chooser.deadline.Add(next.overtime)
-	if next.sleeps {
-		return s.sleep(ctx, next.changed, until)
-	}
-	return timing.Wait(ctx, s.m.o.Clock, next.changed, until)
-}
-
-func (s *Search) decide() choice {
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-
+func (s *Search) decideLocked() choice {
 	c := &s.chooser
-	c.at(s.m.o.Clock.Now())
 	if c.deadline.IsZero() {
 		c.deadline = c.waitsUntil()
 	}
 	s.countURLLocked()
 
 	next := c.decide()
-	if next.action == wait || next.action == ask && next.call.Request.Wait > 0 {
-		s.m.waiting.add(s, next.cause(), c.now)
-	}
 	s.enqueueLocked(&next)
 	return next
 }
@@ -155,7 +148,7 @@ func (s *Search) enqueueLocked(next *choice) {
 		w.queues.leave(entry)
 		return
 	}
-	key, isCommon := s.chooser.waitKey(next.cause())
+	key, isCommon := s.chooser.waitKey(waits[next.refusal.Reason].cause)
 	if !isCommon {
 		w.queues.leave(entry)
 		return

@@ -45,7 +45,7 @@ func (s *Search) searchBeside(beside []*Try) *Search {
 func (c *chooser) sameExit() choice {
 	first := c.beside[0]
 	if !first.isOpen() || !first.exit.IsCurrent() || !c.mayJoin(first) {
-		return rejectWith(because(NothingFree))
+		return refuse(NothingFree)
 	}
 	c.following = affinityResult{exit: first.exit}
 	return useTry(c.begin(first.exit.Proxy, first.lease))

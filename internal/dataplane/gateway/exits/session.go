@@ -14,7 +14,7 @@ import (
 func (c *chooser) session() choice {
 	resumed := c.resume(c.m.view.IsConnected())
 	if pending := c.m.inventory.Leases.PendingCall(c.client); resumed.action == ask && pending != nil {
-		return waitFor(pending, callTimeout, because(NothingFree))
+		return c.waitFor(pending, LeasePending)
 	}
 	return resumed
 }
@@ -25,7 +25,7 @@ func (c *chooser) resume(mayAsk bool) choice {
 	leases := c.m.inventory.Leases
 	l := leases.OfSession(c.client)
 	if l == nil && leases.SessionsOf(c.client.Principal) >= c.m.o.MaxSessions {
-		return rejectWith(because(TooManySessions))
+		return refuse(TooManySessions)
 	}
 	if l == nil || !l.IsAlive(c.now) {
 		return choice{action: ask}
@@ -38,14 +38,14 @@ func (c *chooser) resume(mayAsk bool) choice {
 		// the session stays on its proxy
 		return c.awaitBudget(closed)
 	case slices.Contains(c.request.Barred, p.Spec.Namespace): // one refused URL must not move the session
-		return rejectWith(because(Barred))
+		return refuse(Barred)
 	case c.eligible(l.Exit, outOfService|tooCostly) == tooCostly: // one tunnel must not move the session
-		return rejectWith(because(PricedPerRequest))
+		return refuse(PricedPerRequest)
 	case c.mustNotMove(p):
-		return rejectWith(because(NothingFree))
+		return refuse(NothingFree)
 	case mayAsk && l.NeedsConfirmation(c.now):
 	case l.Selector != c.client.Selector:
-		return rejectWith(because(SessionMismatch))
+		return refuse(SessionMismatch)
 	case c.mayUseLease(l):
 		l.SetTTL(c.client.TTL)
 		return c.useLease(l)

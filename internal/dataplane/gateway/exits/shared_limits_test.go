@@ -31,9 +31,9 @@ func limitedSearch(t *testing.T, name string, events func(*gateway)) {
 
 func TestLimitOnOneSection_IsSeparatedFromOtherSections(t *testing.T) {
 	limitedSearch(t, "is tested by one page of another section at a time", func(g *gateway) {
-		g.page(search).isRefused(exits.RateLimited)
+		g.page(search).isRefused(exits.Paused)
 		g.page().gets("a")
-		g.page(news).isRefused(exits.RateLimited)
+		g.page(news).isRefused(exits.Paused)
 	})
 
 	for name, other := range map[string]func(*gateway) *request{
@@ -44,7 +44,7 @@ func TestLimitOnOneSection_IsSeparatedFromOtherSections(t *testing.T) {
 		},
 	} {
 		limitedSearch(t, "is tested by a page right after "+name+" has been refused", func(g *gateway) {
-			other(g).isRefused(exits.RateLimited)
+			other(g).isRefused(exits.Paused)
 			g.page().gets("a")
 		})
 	}
@@ -68,7 +68,7 @@ func TestLimitOnOneSection_IsSeparatedFromOtherSections(t *testing.T) {
 		}
 		g.page().gets("a")
 		g.page().gets("a")
-		g.page(search).isRefused(exits.RateLimited)
+		g.page(search).isRefused(exits.Paused)
 	})
 
 	limitedSearch(t, "has its own learned rate", func(g *gateway) {
@@ -90,7 +90,7 @@ func TestQuotaOfOneAPIKey_IsTestedByTheOtherKeys(t *testing.T) {
 		g.set("a")
 		g.page(withKey(1)).gets("a").isServed()
 		g.page(withKey(1), bestEffort).gets("a").isRejected(retryAfter(2 * time.Hour))
-		g.page(withKey(1)).isRefused(exits.RateLimited)
+		g.page(withKey(1)).isRefused(exits.Paused)
 		g.page(withKey(2)).gets("a")
 		g.page(withKey(3)).getsAfter("a", time.Second)
 	})
@@ -179,15 +179,15 @@ func TestLimitOnALogin(t *testing.T) {
 	})
 
 	limitedLogin(t, "holds them for their whole wait if it ends soon after", time.Minute, func(g *gateway) {
-		g.page(loggedIn).isRefusedAfter(exits.RateLimited, wait)
+		g.page(loggedIn).isRefusedAfter(exits.LoginLimited, wait)
 	})
 	limitedLogin(t, "refuses them at once under a daily quota", 2*time.Hour, func(g *gateway) {
-		g.page(loggedIn).isRefused(exits.RateLimited)
+		g.page(loggedIn).isRefused(exits.LoginLimited)
 	})
 	limitedLogin(t, "lets go of a client that leaves", time.Minute, func(g *gateway) {
 		r := g.page(loggedIn)
 		g.after(time.Second, func() { r.left.Store(true) })
-		r.isRefusedAfter(exits.NothingFree, time.Second)
+		r.isRefusedAfter(exits.Interrupted, time.Second)
 	})
 
 	limitedLogin(t, "paces them afterwards", time.Second, func(g *gateway) {
@@ -215,7 +215,7 @@ func TestLimitOnALogin_IsTestedByOnlyOneOfThePagesThatWaitForATurn(t *testing.T)
 		first, second := g.page(loggedIn), g.page(loggedIn)
 		g.after(0, func() { first.acquire() })
 		g.pass(time.Second)
-		second.isRefusedAfter(exits.RateLimited, 5*time.Second)
+		second.isRefusedAfter(exits.LoginLimited, 5*time.Second)
 		g.pass(0) // The other page has its result only once its goroutine has ended.
 		expect(g, "the first page is sent", first.try != nil, true)
 	})
@@ -279,7 +279,7 @@ func TestOutage_DelaysRequestsOnlyWhileWaitingCanHelp(t *testing.T) {
 		maintenance.HasRetryAfter = true
 		maintenance.RetryAfter = 10 * time.Minute
 		g.outage(maintenance)
-		g.page().isRefusedAfter(exits.RateLimited, wait)
+		g.page().isRefusedAfter(exits.Paused, wait)
 	})
 }
 
@@ -304,7 +304,7 @@ func TestRefusedTrial_BuysAnExitOnlyIfNoOtherGroupIsLeft(t *testing.T) {
 			before := len(g.report().Bans)
 			trial := g.page().gets("a")
 			if !c.otherGroup {
-				g.page().needs(noWait).isRefused(exits.NothingFree) // there is one trial at a time
+				g.page().needs(noWait).isRefused(exits.AllBlocked) // there is one trial at a time
 			}
 			trial.isRejected(challenge)
 			g.pass(3 * controlTime)

@@ -149,10 +149,10 @@ func (r *request) isRefusedAfter(reason exits.Reason, d time.Duration) *exits.Re
 	r.g.Helper()
 	waited := r.acquire()
 	if r.try != nil {
-		r.g.Fatalf("got %s after %v, want reason %d after %v", shortName(r.try), waited, reason, d)
+		r.g.Fatalf("got %s after %v, want reason %s after %v", shortName(r.try), waited, reason, d)
 	}
 	if r.refusal.Reason != reason || waited != d {
-		r.g.Fatalf("got the refusal %+v after %v, want reason %d after %v", *r.refusal, waited, reason, d)
+		r.g.Fatalf("got the refusal %+v after %v, want reason %s after %v", *r.refusal, waited, reason, d)
 	}
 	return r.refusal
 }

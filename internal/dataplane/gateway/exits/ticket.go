@@ -31,10 +31,8 @@ type ticket struct {
 // newTicket returns the queue entry for t. The try keeps its exit while it waits if it has a lease, goes
 // through a rotating proxy, is pinned or follows an Affinity. If keep is true, any try keeps its exit.
 func (s *Search) newTicket(t *Try, keep bool) *ticket {
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	c := &s.chooser
-	c.at(s.m.o.Clock.Now())
+	c := s.lock()
+	defer s.unlock()
 	// A request that has waited would be served under any limit, so its success through a new exit
 	// ID would show nothing.
 	c.escapes = false

@@ -96,19 +96,27 @@ func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 	return t, nil
 }
 
+// awaitQueue waits in a pacing queue, and notes the reason unless the turn comes at once.
+func (s *Search) awaitQueue(ctx context.Context, reason Reason, r *pacing.Request) pacing.Turn {
+	r.GivesUp = func() bool { return s.m.delaysStop(s.request.Received) }
+	began := s.m.o.Clock.Now()
+	turn := s.m.o.Pacing.Await(ctx, r, s.request.Peer.Left)
+	s.noteWait(reason, began)
+	return turn
+}
+
 func (s *Search) awaitTurn(ctx context.Context, k *ticket) (*Try, *Refusal) {
-	k.GivesUp = func() bool { return s.m.delaysStop(s.request.Received) }
 	k.lacksExits = !k.keepsExit && !s.request.isControl() && s.m.o.Pacing.LacksExits(k.Site)
-	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.request.Peer.Left)
+	turn := s.awaitQueue(ctx, RateLimited, &k.Request)
 	granted := s.takeTurn(k, turn)
 	s.turns.receipt = turn.Receipt
 	s.turns.rates.Site = cmp.Or(turn.Learned, s.turns.rates.Site)
 
 	switch turn.Result {
 	case pacing.MoveUp:
-		return nil, &Refusal{Reason: NothingFree, Advice: HigherTier, Tier: k.t.spec.Tier}
+		return nil, &Refusal{Reason: RateLimited, Advice: HigherTier, Tier: k.t.spec.Tier}
 	case pacing.TooLate:
-		return nil, rateLimited(turn.RetryAfter)
+		return nil, &Refusal{Reason: RateLimited, RetryAfter: turn.RetryAfter}
 	default:
 		return granted, nil
 	}
@@ -117,10 +125,8 @@ func (s *Search) awaitTurn(ctx context.Context, k *ticket) (*Try, *Refusal) {
 // takeTurn returns the try to send once the pacing queue has answered the ticket k with turn. It
 // returns nil if the queue has granted no turn to send, or if the turn's exit has become unusable.
 func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
-	m, c := s.m, &s.chooser
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	c.at(m.o.Clock.Now())
+	m, c := s.m, s.lock()
+	defer s.unlock()
 	if k.lacksExits {
 		s.request.crawled.NoteLackOfExits(c.now)
 	}

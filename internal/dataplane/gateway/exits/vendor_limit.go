@@ -5,10 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
 // This file lets requests wait for a vendor's own limit. vendor_pauses.go says for how long.
@@ -59,49 +57,38 @@ func recordVendorsLimit(t *Try, o *Outcome, now time.Time) {
 // awaitVendor returns t if its vendor is not paused. Otherwise it ends t and waits, and the request
 // must choose again.
 func (s *Search) awaitVendor(ctx context.Context, t *Try) (*Try, *Refusal) {
-	admitted, refusal := s.admitAtVendor(t)
-	if admitted != nil || refusal != nil {
-		return admitted, refusal
+	next := s.poll(ctx, func() choice { return s.chooser.atVendor(t, s.vendorDeadline()) })
+	if next.action == wait {
+		return nil, s.interruption(ctx)
 	}
-	defer s.stopWaiting()
-
-	for timing.Wait(ctx, s.m.o.Clock, nil, timing.Earliest(s.endOfVendorPause(t), s.vendorDeadline())) &&
-		s.keepsWaiting() {
-	}
-	if ctx.Err() != nil || !s.keepsWaiting() {
-		return nil, because(NothingFree)
-	}
-	return nil, nil
+	return next.try, next.refusal
 }
 
-// admitAtVendor returns t if its vendor is not paused. Otherwise it ends t, and returns either a
-// refusal, or nothing if the request now counts as waiting.
-func (s *Search) admitAtVendor(t *Try) (*Try, *Refusal) {
-	m := s.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	now := m.o.Clock.Now()
-	end, deadline := vendorPauseEnd(s.chooser.at(now), t.spec.ID), s.vendorDeadline()
-	if !end.After(now) {
-		m.vendorPauses.sending(t.spec.ID, t.subject.Host, now)
-		return t, nil
+// atVendor uses t if its vendor is not paused. Otherwise it ends t, and the request is refused or
+// waits. The pause can change during the wait, so atVendor is then called again.
+func (c *chooser) atVendor(t *Try, deadline time.Time) choice {
+	end := vendorPauseEnd(&c.candidates, t.spec.ID)
+	h := hold{Reason: VendorLimited, RetryAfter: end.Sub(c.now), Tier: t.spec.Tier, deadline: deadline}
+	switch {
+	case !t.isOpen():
+	case !end.After(c.now):
+		c.m.vendorPauses.sending(t.spec.ID, t.subject.Host, c.now)
+		return useTry(t)
+	default:
+		c.m.unregister(t, c.now)
+		h.end = end
+		h.neverWaits = c.request.Page.BestEffort || len(c.beside) > 0
+		h.waitsOut = c.waitsOut(t.Site().Key, end)
+		if end.After(deadline) && c.hasDearer(t.spec.Tier) {
+			h.Advice = HigherTier
+		}
 	}
 
-	m.unregister(t, now)
-	refusal := &Refusal{Reason: VendorLimited, RetryAfter: end.Sub(now)}
-	switch c := s.chooser.at(now); {
-	case s.request.Page.BestEffort, len(c.beside) > 0:
-		return nil, refusal
-	case end.Before(deadline):
-	case c.hasDearer(t.spec.Tier):
-		return nil, &Refusal{Reason: NothingFree, Advice: HigherTier, Tier: t.spec.Tier}
-	case !now.Before(deadline), !c.waitsOut(t.Site().Key, end):
-		return nil, refusal
+	next := h.decide(nil, c.now)
+	if end.Before(next.until) {
+		next.until = end
 	}
-
-	m.waiting.add(s, gatewayapi.ForPause, now)
-	return nil, nil
+	return next
 }
 
 // vendorDeadline returns until when the request may wait for a vendor. The deadline is the same for
@@ -111,16 +98,4 @@ func (s *Search) vendorDeadline() time.Time {
 		return deadline
 	}
 	return s.request.Received.Add(s.request.Client.Wait)
-}
-
-// endOfVendorPause returns when the vendor's rate limit stops keeping the request from the proxy of
-// t. If there is no such pause, the result is a time in the past, and never zero.
-func (s *Search) endOfVendorPause(t *Try) time.Time {
-	m := s.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if end := vendorPauseEnd(s.chooser.at(m.o.Clock.Now()), t.spec.ID); !end.IsZero() {
-		return end
-	}
-	return m.started
 }

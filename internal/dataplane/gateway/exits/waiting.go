@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -17,6 +18,8 @@ const (
 	// stoppingWait is how long a request may wait while its client is stopping. It is not zero,
 	// because a client may still upload its results.
 	stoppingWait = time.Second
+	// briefWait is about the longest time that a queue takes to serve a request that need not wait.
+	briefWait = 20 * time.Millisecond
 )
 
 // waitState says whether one request waits.
@@ -110,6 +113,61 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 		rows[i].Longest = max(rows[i].Longest, gatewayapi.MillisOf(now.Sub(s.waiting.since)))
 	}
 	return rows
+}
+
+// poll acts on the choices that decide makes under the mutex: it asks the operator or waits, and then
+// calls decide again. It returns the first choice to use an exit or to reject the request, or else the
+// wait that has run out or was interrupted.
+func (s *Search) poll(ctx context.Context, decide func() choice) choice {
+	defer s.stopWaiting()
+	for {
+		next := s.choice(decide)
+		if next.action == ask {
+			next = s.ask(ctx, next.call)
+		}
+		if next.action != wait || !s.await(ctx, &next) || !s.keepsWaiting() {
+			return next
+		}
+	}
+}
+
+// choice calls decide under the mutex, and lists the request as waiting if it is going to wait.
+func (s *Search) choice(decide func() choice) choice {
+	c := s.lock()
+	defer s.unlock()
+
+	next := decide()
+	switch {
+	case next.action == wait:
+		s.m.waiting.add(s, waits[next.refusal.Reason].cause, c.now)
+	case next.action == ask && next.call.Request.Wait > 0:
+		s.m.waiting.add(s, gatewayapi.ForExit, c.now)
+	}
+	return next
+}
+
+// await waits as next says, and reports whether the request should choose again.
+func (s *Search) await(ctx context.Context, next *choice) bool {
+	s.reason = next.refusal.Reason
+	if next.sleeps {
+		return s.sleep(ctx, next.changed, next.until)
+	}
+	return timing.Wait(ctx, s.m.o.Clock, next.changed, next.until)
+}
+
+// noteWait records the reason for a wait in a queue, which has just ended, unless it was brief.
+func (s *Search) noteWait(reason Reason, began time.Time) {
+	if s.m.o.Clock.Since(began) >= briefWait {
+		s.reason = reason
+	}
+}
+
+// interruption returns a refusal if the request must not choose again after a wait, or else nil.
+func (s *Search) interruption(ctx context.Context) *Refusal {
+	if ctx.Err() != nil || !s.keepsWaiting() {
+		return because(Interrupted)
+	}
+	return nil
 }
 
 // Pause blocks until the request may be sent again at the time until, but not once ctx has ended or

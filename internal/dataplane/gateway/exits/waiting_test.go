@@ -20,25 +20,25 @@ func TestPause_ThatOutlastsTheWait(t *testing.T) {
 		})
 	}
 	paused("holds the crawler of one site, which would otherwise use up its list", time.Minute, func(g *gateway) {
-		g.page().isRefusedAfter(exits.RateLimited, wait)
+		g.page().isRefusedAfter(exits.Paused, wait)
 	})
 	paused("does not hold it for a daily quota", 2*time.Hour, func(g *gateway) {
-		g.page().isRefused(exits.RateLimited)
+		g.page().isRefused(exits.Paused)
 	})
 	paused("does not hold a crawler that other sites serve", time.Minute, func(g *gateway) {
 		g.page(at("other.test")).gets("a").isServed()
-		g.page().isRefused(exits.RateLimited)
+		g.page().isRefused(exits.Paused)
 	})
 
 	paused("holds one that gets only images from other hosts", time.Minute, func(g *gateway) {
 		g.page(at("cdn.test"), image).gets("a").isServed()
-		g.page().isRefusedAfter(exits.RateLimited, wait)
+		g.page().isRefusedAfter(exits.Paused, wait)
 	})
 
 	paused("holds a request while a proxy in cooldown may return", 2*time.Hour, func(g *gateway) {
 		g.set("b")
 		g.ban("b")
-		g.page().needs(noWait).isRefused(exits.RateLimited)
+		g.page().needs(noWait).isRefused(exits.Paused)
 		g.after(time.Second, func() { g.set("b", replaced) })
 		g.page().getsAfter("b", time.Second)
 	})
@@ -65,7 +65,7 @@ func TestPause_ThatEndsInTime(t *testing.T) {
 		g.page(at("other.test")).gets("a").isServed()
 		g.pauses("a", 5*time.Second)
 		g.after(time.Second, func() { expect(g, "the waiting requests", len(g.report().Waiting), 1) })
-		g.page().getsAfter("a", 5*time.Second)
+		expect(g, "the reason", g.page().getsAfter("a", 5*time.Second).search.Reason(), exits.Paused)
 	})
 
 	story(t, "may be the control request of another exit", func(g *gateway) {
@@ -74,13 +74,13 @@ func TestPause_ThatEndsInTime(t *testing.T) {
 		g.suspects("a")
 		g.pauses("b", 2*time.Hour)
 		g.load("b", 2)
-		g.page().getsAfter("a", controlTime)
+		expect(g, "the reason", g.page().getsAfter("a", controlTime).search.Reason(), exits.Checking)
 	})
 
 	story(t, "does not hold a part of another site's page", func(g *gateway) {
 		g.set("a")
 		g.pauses("a", 5*time.Second)
-		g.page(bestEffort).isRefused(exits.RateLimited)
+		g.page(bestEffort).isRefused(exits.Paused)
 	})
 
 	story(t, "is tested by one request at a time", func(g *gateway) {
@@ -121,7 +121,7 @@ func TestBestEffortRequest_WaitsForNothing(t *testing.T) {
 	story(t, "it tries an exit that the site refuses", func(g *gateway) {
 		g.set("a")
 		g.refuses("a")
-		expect(g, "the advice", g.page(bestEffort).isRefused(exits.NothingFree).Advice, exits.LastResort)
+		expect(g, "the advice", g.page(bestEffort).isRefused(exits.AllBlocked).Advice, exits.LastResort)
 	})
 }
 
@@ -135,15 +135,15 @@ func TestBlockedSite_GetsOnlyLastResortsAndTrials(t *testing.T) {
 	}
 	blocked("gets three last resorts, and then holds its requests", func(g *gateway) {
 		for range 3 {
-			expect(g, "the advice", g.page().isRefused(exits.NothingFree).Advice, exits.LastResort)
+			expect(g, "the advice", g.page().isRefused(exits.AllBlocked).Advice, exits.LastResort)
 		}
-		expect(g, "the advice", g.page().isRefusedAfter(exits.NothingFree, wait).Advice, exits.NoAdvice)
+		expect(g, "the advice", g.page().isRefusedAfter(exits.AllBlocked, wait).Advice, exits.NoAdvice)
 		g.page().needs(lastResort).gets("a")
 	})
 
 	blocked("gets no last resort for a request that already has its response", func(g *gateway) {
 		r := g.page().needs(func(n *exits.Need) { n.Responded = true })
-		expect(g, "the advice", r.isRefused(exits.NothingFree).Advice, exits.NoAdvice)
+		expect(g, "the advice", r.isRefused(exits.AllBlocked).Advice, exits.NoAdvice)
 	})
 
 	blocked("lets a request wait for a trial that comes in time", func(g *gateway) {
@@ -171,7 +171,7 @@ func TestBlockedSite_GetsOnlyLastResortsAndTrials(t *testing.T) {
 		g.set("v", vendor)
 		g.page().gets("v").fails(exits.BlameProhibition)
 		for range 4 {
-			expect(g, "the advice", g.page().isRefused(exits.NothingFree).Advice, exits.LastResort)
+			expect(g, "the advice", g.page().isRefused(exits.AllBlocked).Advice, exits.LastResort)
 		}
 	})
 }
@@ -190,7 +190,7 @@ func TestRequest_IsNotHeldBackByWhatHoldsBackAnother(t *testing.T) {
 			g.set("a")
 			g.set("b", otherNamespace)
 			g.pauses("a", 2*time.Hour)
-			hinder(g).isRefused(exits.RateLimited)
+			hinder(g).isRefused(exits.Paused)
 			g.page().gets("b")
 		})
 	}
@@ -198,7 +198,7 @@ func TestRequest_IsNotHeldBackByWhatHoldsBackAnother(t *testing.T) {
 	story(t, "a last resort", func(g *gateway) {
 		g.set("a")
 		g.refuses("a")
-		g.page().isRefused(exits.NothingFree)
+		g.page().isRefused(exits.AllBlocked)
 		g.page().needs(lastResort).gets("a")
 	})
 
@@ -216,7 +216,7 @@ func TestRequest_IsNotHeldBackByWhatHoldsBackAnother(t *testing.T) {
 	story(t, "a proxy that has just been added", func(g *gateway) {
 		g.set("a")
 		g.pauses("a", 2*time.Hour)
-		g.page().isRefused(exits.RateLimited)
+		g.page().isRefused(exits.Paused)
 		g.set("b")
 		g.page().gets("b")
 	})

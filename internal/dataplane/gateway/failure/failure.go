@@ -3,6 +3,7 @@
 package failure
 
 import (
+	"cmp"
 	"math"
 	"net/http"
 	"slices"
@@ -141,7 +142,6 @@ func OfVendor(e *proxyspec.VendorError) *message.Failure {
 var NothingFree = retryLater("no_match", "every matching proxy is at capacity, in cooldown or unavailable")
 
 var byReason = map[exits.Reason]*message.Failure{
-	exits.NothingFree: NothingFree,
 	exits.NothingMatches: of(http.StatusServiceUnavailable, "no_match",
 		"no proxy matches the selector in the user name; values are case-sensitive, and a session cannot use a vendor without IDs"),
 	exits.NotReady: retryLater("not_ready",
@@ -167,7 +167,7 @@ var byReason = map[exits.Reason]*message.Failure{
 // OfRefusal explains why a request gets no exit.
 func OfRefusal(r *exits.Refusal) *message.Failure {
 	switch r.Reason {
-	case exits.RateLimited:
+	case exits.RateLimited, exits.Paused, exits.LoginLimited:
 		if r.CrawlDelay > 0 {
 			return retryAfter(r.RetryAfter, "rate_limited", "the Crawl-delay of "+r.CrawlDelay.String()+
 				" in the host's robots.txt leaves this request no turn within its wait")
@@ -191,7 +191,7 @@ func OfRefusal(r *exits.Refusal) *message.Failure {
 		}
 		return byReason[r.Reason]
 	default:
-		return byReason[r.Reason]
+		return cmp.Or(byReason[r.Reason], NothingFree)
 	}
 }
 

@@ -67,6 +67,13 @@ func (r *Record) AddNextRule(name string) {
 // SetStopRule notes the rule that has given the request up.
 func (r *Record) SetStopRule(name string) { r.openDetails().stopRule = name }
 
+// SetExitRule notes why the request has waited for an exit or has got none. It ignores an empty name.
+func (r *Record) SetExitRule(name string) {
+	if name != "" {
+		r.openDetails().exitRule = name
+	}
+}
+
 // Forbidden reports whether the last verdict was that the site refuses the URL.
 func (r *Record) Forbidden() bool {
 	for _, t := range slices.Backward(r.tries) {

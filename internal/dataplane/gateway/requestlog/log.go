@@ -135,6 +135,7 @@ func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentReque
 	if d := e.details; d != nil {
 		out.Omitted = d.omitted
 		out.StopRule = d.stopRule
+		out.ExitRule = d.exitRule
 		out.Own, out.OmittedOwn = d.own.describe()
 	}
 

@@ -59,6 +59,8 @@ type details struct {
 	failed int
 	// stopRule is the name of the rule that has given the request up, if any.
 	stopRule string
+	// exitRule names the last reason for which the request has waited for an exit or has got none.
+	exitRule string
 	own      ownRequests
 }
 

@@ -17,6 +17,7 @@ import (
 func (r *run) try(ctx context.Context) Event {
 	t, refusal := r.search.Acquire(ctx, r.currentNeed())
 	r.req.Record.Moved = cmp.Or(r.search.Moved(), r.req.Record.Moved)
+	r.req.Record.SetExitRule(string(r.search.Reason()))
 	r.req.Returned = r.need.Returns
 	if refusal != nil {
 		return r.refused(ctx, refusal)
