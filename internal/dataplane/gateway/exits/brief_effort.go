@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -17,31 +16,13 @@ const firstPageWait = 3 * time.Second
 // a host limits connections, its rejections arrive sooner than its pages. AwaitFirstPage reports
 // whether the host is now worth the full effort (breadth.Full), as it is once it has served a page.
 func (s *Search) AwaitFirstPage(ctx context.Context) (served bool) {
-	defer s.stopWaiting()
+	c, host := &s.chooser, s.request.crawled
 	until := timing.Earliest(s.m.o.Clock.Now().Add(firstPageWait), s.request.Page.Deadline)
-	served, changed := s.pendingTries()
-	for changed != nil && timing.Wait(ctx, s.m.o.Clock, changed, until) {
-		served, changed = s.pendingTries()
-	}
+	s.poll(ctx, func() choice {
+		served = host.Effort(c.now) == breadth.Full
+		return c.await(hold{Reason: NoPageYet, deadline: until, neverWaits: served || host.Pending == 0})
+	})
 	return served
-}
-
-// pendingTries reports whether the request's host, which had served no page, is now worth all
-// retries and waits (breadth.Full). changed is nil if there are no other tries at the host to wait
-// for. Otherwise it is closed when the result may have changed.
-func (s *Search) pendingTries() (served bool, changed <-chan struct{}) {
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-
-	switch now, host := s.m.o.Clock.Now(), s.request.crawled; {
-	case host.Effort(now) == breadth.Full:
-		return true, nil
-	case host.Pending == 0:
-		return false, nil
-	default:
-		s.m.waiting.add(s, gatewayapi.ForPause, now)
-		return false, s.m.waiting.changed
-	}
 }
 
 func (m *Manager) endBriefTry(t *Try) {

@@ -44,7 +44,7 @@ func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 
 	next.until = timing.Earliest(a.At, next.until)
 	s.await(ctx, &next)
-	return nil, s.interruption(ctx)
+	return nil, s.interruption(ctx, &next)
 }
 
 func (s *Search) admitLogin(t *Try) loginAdmission {

@@ -67,8 +67,6 @@ const (
 	// PricedPerRequest means that the request may not use its only proxies, because they have a
 	// price per request.
 	PricedPerRequest Reason = "Exit/priced-per-request"
-	// Interrupted means that the client has left, or is shutting down.
-	Interrupted Reason = "Exit/wait-was-interrupted"
 )
 
 // waits has a row for each Reason for which a request can wait.

@@ -93,8 +93,7 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 			return nil, because(NothingFree)
 		}
 	}
-	s.reason = Interrupted
-	return nil, because(Interrupted)
+	return nil, because(NothingFree)
 }
 
 // reconsider adds the advice WaitAfterAll to the refusal of a request that has not waited, if an

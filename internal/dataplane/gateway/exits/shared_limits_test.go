@@ -187,7 +187,7 @@ func TestLimitOnALogin(t *testing.T) {
 	limitedLogin(t, "lets go of a client that leaves", time.Minute, func(g *gateway) {
 		r := g.page(loggedIn)
 		g.after(time.Second, func() { r.left.Store(true) })
-		r.isRefusedAfter(exits.Interrupted, time.Second)
+		r.isRefusedAfter(exits.LoginLimited, time.Second)
 	})
 
 	limitedLogin(t, "paces them afterwards", time.Second, func(g *gateway) {

@@ -59,7 +59,7 @@ func recordVendorsLimit(t *Try, o *Outcome, now time.Time) {
 func (s *Search) awaitVendor(ctx context.Context, t *Try) (*Try, *Refusal) {
 	next := s.poll(ctx, func() choice { return s.chooser.atVendor(t, s.vendorDeadline()) })
 	if next.action == wait {
-		return nil, s.interruption(ctx)
+		return nil, s.interruption(ctx, &next)
 	}
 	return next.try, next.refusal
 }

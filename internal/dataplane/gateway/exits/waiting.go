@@ -162,10 +162,11 @@ func (s *Search) noteWait(reason Reason, began time.Time) {
 	}
 }
 
-// interruption returns a refusal if the request must not choose again after a wait, or else nil.
-func (s *Search) interruption(ctx context.Context) *Refusal {
+// interruption returns the refusal of a wait that the client has ended. Otherwise it returns nil, and
+// the request chooses again.
+func (s *Search) interruption(ctx context.Context, waited *choice) *Refusal {
 	if ctx.Err() != nil || !s.keepsWaiting() {
-		return because(Interrupted)
+		return waited.refusal
 	}
 	return nil
 }
