@@ -171,6 +171,24 @@ type RecentTry struct {
 	Kind TryKind `json:"kind,omitzero"`
 }
 
+// TryClass says whose result a try is, as far as the gateway knew when it decided what follows.
+type TryClass string
+
+// These are the classes of tries.
+const (
+	// NotSent is a try that has not reached the site, or has met a connection that was closed while idle.
+	NotSent TryClass = "not_sent"
+	// ExitsFault is a try whose rejection or failure the exit or its proxy has caused.
+	ExitsFault TryClass = "exit"
+	// Open is a try whose result the exit, the URL or chance may have caused.
+	Open TryClass = "open"
+	// URLsOwn is a try whose result any working exit would have got, such as a page or a forbidden URL.
+	URLsOwn TryClass = "url"
+)
+
+// MayBeURLs reports whether the URL has or may have caused the result.
+func (c TryClass) MayBeURLs() bool { return c == Open || c == URLsOwn }
+
 // TryKind says why a try was started.
 type TryKind string
 

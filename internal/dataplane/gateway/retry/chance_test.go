@@ -44,7 +44,7 @@ func TestChance_AFlakyProxyCostsAPageNoTries(t *testing.T) {
 			"fail connection_terminated (unclear)",
 		},
 		"a dead host ends the free tries": {
-			page, 1, times(maxOrdinary+1, deadHost.flaky()),
+			page, 1, times(fixedLimits[randomFailures]+1, deadHost.flaky()),
 			"... retry (chance), fail destination_unavailable (unclear)",
 		},
 	})
@@ -63,7 +63,7 @@ func TestChance_TheOnlyProxyGetsAnotherConnectionIfThatCanHelp(t *testing.T) {
 			get, 4, []played{stale, noExit}, "retry (nobody), fail no_match",
 		},
 		"a session's tunnel test needs another exit": {
-			bound(tunnel, Session), 4, fourTimes(unreachable, unreachable, noExit),
+			boundBy(tunnel, Session), 4, fourTimes(unreachable, unreachable, noExit),
 			"... retry testing if free (unclear), fail destination_unavailable",
 		},
 		"the client has left meanwhile": {

@@ -80,15 +80,19 @@ func (r *run) countOthers(result *tries.Result) {
 		case t.Stopped == tries.Overtaken, t.Stopped == tries.Needless, t.Fault == nil && end.Result == gatewayapi.OK:
 			end = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeOvertaken}
 		case t.Fault != nil:
-			end = failedEnding(t, r.state.assess(&Event{Fault: *t.Fault}).cause)
+			failed := Event{Fault: *t.Fault}
+			r.state.assess(&failed)
+			end = failedEnding(t, failed.cause)
 		}
 
 		r.record(t, end)
-		if t.WasSent() {
-			r.state.stated.unjudged++
-		}
-		if t.WasSent() && result.Trip.Fault != nil {
-			r.state.blocked.spent++
+		switch {
+		case !t.WasSent():
+			r.state.tries.add(try{class: gatewayapi.NotSent})
+		case result.Trip.Fault != nil:
+			r.state.tries.add(try{class: gatewayapi.Open, charged: statedTries | countedTries})
+		default:
+			r.state.tries.add(try{class: gatewayapi.Open, charged: statedTries})
 		}
 	}
 }

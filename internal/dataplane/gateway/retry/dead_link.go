@@ -79,48 +79,39 @@ type probeWait struct {
 	applies bool
 }
 
-// outlasts records e, and reports whether the request is retried while it waits for health probes,
-// although the other rules have decided in a that it fails.
-func (w *probeWait) outlasts(e *Event, a *Action, r *Request) bool {
+func (w *probeWait) update(e *Event) {
 	if e.NeedsProbe && w.until.IsZero() {
 		w.until = e.Now.Add(probeTime)
 	}
 	if e.Kind != NoExit {
 		w.applies = e.NeedsProbe && e.Now.Before(w.until) && e.Effort != breadth.Single
 	}
-
-	mayWait := r.Binding != Pinned && !r.BestEffort && !e.ClientLeft && e.Now.Add(probePause).Before(r.Deadline)
-	if a.Step != Fail || !w.applies || !mayWait {
-		return false
-	}
-	w.applies = false
-	return true
 }
 
-// errorPages counts a request's consecutive responses that may be a proxy's own error page, for a
-// host that has never worked. These responses are judged as if they came from the site, because
-// some sites send 503 to some addresses. But the request does not get the additional tries that are
-// meant to outlast a rate limit.
-type errorPages struct {
-	count int
-	since time.Time
+// outlastsProbes reports whether the request waits for health probes, although the other rules give
+// up after e.
+func (s *State) outlastsProbes(e *Event) bool {
+	return s.probeWait.applies && s.Binding != Pinned && !s.BestEffort && e.Now.Add(probePause).Before(s.Deadline)
 }
 
-func (p *errorPages) update(e *Event) {
+// noteErrorPage counts the responses in a row that may be a proxy's own error page. They are judged as
+// if they came from the site, because some sites send 503 to some addresses.
+func (s *State) noteErrorPage(e *Event) {
 	switch {
 	case e.Kind != Rejected:
 	case e.MayBeErrorPage:
-		p.count++
-		p.since = cmp.Or(p.since, e.Now)
+		s.tries.charge(errorPages)
+		s.firstErrorPage = cmp.Or(s.firstErrorPage, e.Now)
 	default:
-		*p = errorPages{}
+		s.tries.refund(errorPages)
+		s.firstErrorPage = time.Time{}
 	}
 }
 
-// showDeadLink reports, when the verdict e arrives, whether the request has had enough error pages
-// to conclude that its host is down. It reports false while a higher tier of proxies can still be
-// tried.
-func (p *errorPages) showDeadLink(e *Event) bool {
-	hasHadEnough := p.count >= e.MaxTries && e.Now.Sub(p.since) >= firstPageTime
+// showsDeadLink reports, when the verdict e arrives, whether the request has had enough error pages
+// to conclude that its host is down. It then gets none of the further tries that are meant to outlast a
+// rate limit. It reports false while a higher tier of proxies can still be tried.
+func (s *State) showsDeadLink(e *Event) bool {
+	hasHadEnough := s.left(errorPages) <= 0 && e.Now.Sub(s.firstErrorPage) >= firstPageTime
 	return hasHadEnough && !hasWorked(&e.Assessment) && !e.HasDearer
 }

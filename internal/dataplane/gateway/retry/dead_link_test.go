@@ -65,7 +65,7 @@ func TestDeadLink_ARequestOutlastsTheProbesOfAListThatItsVendorRenews(t *testing
 			advert, 4, times(3, closedSocket), "... fail destination_unavailable (unclear)",
 		},
 		"a pinned request is sent once": {
-			bound(page, Pinned), 1, []played{closedSocket}, "fail destination_unavailable (unclear)",
+			boundBy(page, Pinned), 1, []played{closedSocket}, "fail destination_unavailable (unclear)",
 		},
 		"the client has left": {
 			page, 4, []played{closedSocket, noExit.left()}, "retry if free (unclear), fail destination_unavailable",

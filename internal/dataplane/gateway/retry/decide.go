@@ -1,38 +1,18 @@
 package retry
 
-import (
-	"cmp"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-)
+import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 
 const (
-	// maxFailedExits limits how many exits in a row may fail for one request. It also limits the
-	// request's tries that the gateway itself aborts.
-	maxFailedExits = 3
-	// maxUnserved limits how many IDs of a rotating proxy one request tries when the vendor
-	// responds that it has no exit for the ID.
-	maxUnserved = 5
 	// maxForged limits how many exits one request tries when they present a bad certificate for a
 	// site that has worked before.
 	maxForged = 6
 	// connectTimeouts is how many dial timeouts the failed tries of one request may take together.
 	connectTimeouts = 2
-	// maxForbidden is through how many exits a rejected URL is tried when control requests through
-	// those exits get normal responses. The second try gets past a random 403.
-	maxForbidden = 2
 	// triesPerTier is after how many unsuccessful tries a request moves up to a higher tier of
 	// proxies. A try counts if it has failed, or if it was blocked without the exit being found to
 	// be refused. Failed tries count because some sites drop the packets of whole networks.
 	triesPerTier = 2
 
-	// maxFree limits the tries of a request that do not count against maxTries, because their exit
-	// or their login was the cause of the rejection or failure.
-	maxFree = 32
 	// quickFree is how many of a request's tries that do not count against maxTries follow each
 	// other without a pause. That gets a request past a proxy list that is mostly banned, without
 	// sending one URL through every exit of a large list.
@@ -48,9 +28,9 @@ const (
 // Decide returns the new state of a request and its next action, given its state s and the event e.
 // The rules for failures are in decide_failures.go, chance.go, dead_link.go, same_exit.go and
 // proxy_outage.go, and the rules for rejections are in decide_rejections.go and tied_link.go.
-// effort.go shortens or extends both, and stated_tries.go and per_request.go can override all the
-// other rules. history.go then works out which exits the next try may use. Each action has the
-// name of its rule, from rules.go.
+// effort.go shortens or extends both. All of them charge the tries in one list (list.go) against the
+// bounds of bounds.go, and ending.go has the last word. history.go then works out which exits the next
+// try may use. Each action has the name of its rule, from rules.go.
 func Decide(s State, e Event) (State, Action) {
 	was := s.nextTry()
 	s.history.learn(&e, was)
@@ -59,7 +39,8 @@ func Decide(s State, e Event) (State, Action) {
 		a = s.afterAdvice(&e)
 	} else {
 		s.waitsAfterAll = false
-		a = s.applyRules(&e)
+		s.noteTry(&e)
+		a = s.settle(&e, s.applyRules(&e))
 		a = s.history.link.steer(&e, s.blocked.sign, a)
 	}
 
@@ -72,56 +53,79 @@ func Decide(s State, e Event) (State, Action) {
 	return s, a
 }
 
-func (s *State) applyRules(e *Event) Action {
+// noteTry adds the try of e to the list, if e has one, and records what e shows.
+func (s *State) noteTry(e *Event) {
 	if e.SiteHasWorked {
-		// Tries from before the site had ever worked say nothing about the URL, so they no longer
-		// count against maxTries.
-		s.blocked.spent -= s.blocked.early
-		s.blocked.early = 0
+		s.tries.refund(earlyTries)
 	}
 
-	spent := s.blocked.spent
-	s.stated.update(e)
-	s.paid.update(e)
-	s.errorPages.update(e)
-	s.noteOutage(e)
+	switch e.Kind {
+	case Failed, BrokenOff:
+		s.assess(e)
+		fallthrough
+	case Rejected:
+		s.tries.add(try{})
+		fallthrough
+	case Judged:
+		s.unexplained = e.Unexplained
+	case Opened, Normal:
+		s.tries.add(try{})
+	case NoExit, HostServes, HostStillFails:
+	}
 
-	var a Action
+	if e.Paid && !e.isVendorsLimit() {
+		s.tries.charge(paidTries)
+	}
+	s.noteErrorPage(e)
+	s.noteOutage(e)
+	s.probeWait.update(e)
+}
+
+func (s *State) applyRules(e *Event) Action {
 	switch e.Kind {
 	case NoExit:
-		a = s.afterRefusal(e)
+		return s.afterRefusal(e)
 	case Failed, BrokenOff:
-		a = s.afterFailure(e)
-	case Opened, Normal:
-		a = Action{Step: Relay, Rule: stopNoRetryNeeded}
-		if s.testsTunnel() {
-			// The tunnel test has shown that the site is up, so the session moves to another exit.
-			s.failures.tunnelTestFor = nil
-			a = Action{Step: Retry, Rule: retryTunnelOpened}
-		}
+		return s.afterFailure(e)
 	case Rejected:
-		a = s.afterRejection(e)
+		return s.afterRejection(e)
 	case Judged:
-		a = s.afterVerdict(e)
+		return s.afterVerdict(e)
 	case HostServes:
-		a = Action{Step: Retry, Rule: retryHostServes}
+		return retryBy(retryHostServes)
 	case HostStillFails:
-		a = Action{Step: Retry, Rule: retryBriefly}
+		return retryBy(retryBriefly)
+	case Opened, Normal:
 	}
 
-	if !e.SiteHasWorked && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
-		s.blocked.early += s.blocked.spent - spent
+	if s.testsTunnel() {
+		// The tunnel test has shown that the site is up, so the session moves to another exit.
+		s.failures.tunnelTestFor = nil
+		return retryBy(retryTunnelOpened)
 	}
-	if s.probeWait.outlasts(e, &a, &s.Request) {
-		s.failures.wait = exits.WaitForAny
-		s.blocked.wait = exits.WaitForAny
-		a = Action{
-			Step: Retry, Rule: retryDuringProbes, next: sameExits, NotBefore: e.Now.Add(probePause),
-			Cause: a.Cause, Blame: a.Blame,
-		}
-	}
-	return withinPaidTries(s, e, s.withinStatedTries(e, a))
+	return stop(stopNoRetryNeeded)
 }
+
+// settle classes the try of e, and completes the action that the rules want.
+func (s *State) settle(e *Event, wanted Action) Action {
+	if e.Kind.isAboutTry() {
+		s.tries.last.class = classOf(e)
+	}
+	if e.cause != nil && wanted.Suspect == nil && s.tries.last.class.MayBeURLs() {
+		s.tries.charge(statedTries)
+	}
+
+	a := s.end(e, wanted)
+	a.Suspect = wanted.Suspect
+	a.Cause = e.cause
+	a.Blame = e.blame
+	if a.Step.sendsAgain() && e.mayHideVendorsLimit() {
+		a.NotBefore = s.resumeAfter(vendorPause, e.Now)
+	}
+	return a
+}
+
+func retryBy(rule Rule) Action { return Action{Step: Retry, Rule: rule} }
 
 // afterAdvice acts on the advice that package exits returns when the situation has changed while
 // the request was looking for an exit.
@@ -143,40 +147,9 @@ func (s *State) afterAdvice(e *Event) Action {
 	return a
 }
 
-// giveUp ends the tries by the given rule. The client gets the error in the argument response,
-// unless an earlier try has got a better response from the site. Before that, a request whose
-// proxies have an outage waits for the outage to end, and a session that has moved to a higher tier
-// without success moves back down.
-func (s *State) giveUp(e *Event, rule Rule, response *message.Failure) Action {
-	response = cmp.Or(s.failures.tunnelTestFor, response)
-	s.failures.tunnelTestFor = nil
-	if e.ClientLeft {
-		rule = stopClientLeft
-	}
-
-	switch {
-	case s.outlastsOutage(e):
-		return s.beginRound(e)
-	case s.sessionTier.isInHigherTier(e) && !e.ClientLeft && e.Fault.Progress != transport.Answered:
-		s.failures = failures{}
-		s.blocked.wait = exits.NoWait
-		return s.sessionTier.moveDown()
-	case s.phase == owingResponse && !e.ClientLeft:
-		s.phase = lastResort
-		s.failures = failures{}
-		s.blocked.wait = exits.NoWait
-		return Action{Step: LastResort, Rule: retryLastResort, next: allExits}
-	case s.kept && e.Fault.Progress != transport.Answered:
-		return Action{Step: Replay, Rule: rule}
-	}
-	return Action{Step: Fail, Rule: rule, Response: response}
-}
-
 func (s *State) afterRefusal(e *Event) Action {
-	if e.Refusal.Code == failure.CodeBudgetExhausted {
-		// The exhausted Budget may be why the last try was aborted, so the client is told about the
-		// Budget.
-		return s.giveUp(e, stopBudget, e.Refusal)
+	if e.isOverBudget() {
+		return stop(stopBudget)
 	}
 
 	mayGoOn := !e.ClientLeft && !s.testsTunnel()
@@ -191,5 +164,5 @@ func (s *State) afterRefusal(e *Event) Action {
 		s.failures.again = false
 		return Action{Step: Retry, Rule: retryFailedExits, next: sameExits}
 	}
-	return s.giveUp(e, stopNoExit, cmp.Or(s.failures.last, e.Refusal))
+	return stop(stopNoExit)
 }

@@ -26,7 +26,7 @@ func TestFailures_OnlyTriesThatMayHaveReachedTheSiteSpendMaxTries(t *testing.T) 
 			"retry if free (suspected), retry if free (suspected), fail upstream_failed (suspected)",
 		},
 		"a session's resets end with maxTries": {
-			bound(page, Session), 2, times(2, reset), "retry (nobody), fail connection_terminated (unclear)",
+			boundBy(page, Session), 2, times(2, reset), "retry (nobody), fail connection_terminated (unclear)",
 		},
 		"errors at a site that works are not forgiven": {
 			page, 2, times(2, reached(serverError), reached(chance)), "verdict, retry in 250ms, verdict, replay",
@@ -57,7 +57,7 @@ func TestFailures_ARequestThatTheSiteMayHaveIsRepeatedOnlyIfThatIsSafe(t *testin
 			post, 4, []played{fault(transport.Rejected, transport.Connected)}, "retry if free (proxy)",
 		},
 		"a pinned GET replaces a stale connection": {
-			bound(get, Pinned), 4, []played{stale}, "retry (nobody)",
+			boundBy(get, Pinned), 4, []played{stale}, "retry (nobody)",
 		},
 		"a GET that was cut before it was sent waits for an exit": {
 			get, 4, []played{dead.with(func(e *played) { e.Cut = true })}, "retry (nobody)",
@@ -81,10 +81,10 @@ func TestFailures_BlameTheProxyOnlyForWhatTheSiteCannotCause(t *testing.T) {
 			get, 4, []played{socks(reset)}, "fail upstream_failed (site)",
 		},
 		"a session leaves a proxy whose quota is used up": {
-			bound(page, Session), 4, []played{fault(transport.Rejected, transport.Sent)}, "retry (proxy)",
+			boundBy(page, Session), 4, []played{fault(transport.Rejected, transport.Sent)}, "retry (proxy)",
 		},
 		"but does not move for a silent page": {
-			bound(page, Session), 4, []played{silence}, "last resort (unclear)",
+			boundBy(page, Session), 4, []played{silence}, "last resort (unclear)",
 		},
 	})
 }
@@ -107,7 +107,7 @@ func TestFailures_ControlsFindOutWhyASiteThatHasWorkedIsUnreachable(t *testing.T
 			page, 4, []played{downSite.with(func(e *played) { e.PerRequest = true })}, "retry if free (unclear)",
 		},
 		"nor a pinned request": {
-			bound(page, Pinned), 4, []played{downSite}, "fail destination_unavailable (unclear)",
+			boundBy(page, Pinned), 4, []played{downSite}, "fail destination_unavailable (unclear)",
 		},
 	})
 }
@@ -136,16 +136,16 @@ func TestFailures_ASiteThatHasNeverWorkedGetsTimeToRecover(t *testing.T) {
 			"retry if free (unclear), retry if free (unclear), fail destination_unavailable (unclear)",
 		},
 		"a session pauses between resets, which may be a limit": {
-			bound(page, Session), 4, times(2, reset), "retry (nobody), retry in 500ms (nobody)",
+			boundBy(page, Session), 4, times(2, reset), "retry (nobody), retry in 500ms (nobody)",
 		},
 		"but not for a stale connection": {
-			bound(page, Session), 4, []played{reset, reset, stale}, "... retry in 500ms (nobody), retry (nobody)",
+			boundBy(page, Session), 4, []played{reset, reset, stale}, "... retry in 500ms (nobody), retry (nobody)",
 		},
 		"nor between the broken bodies of a site that works": {
-			bound(page, Session), 4, times(2, reached(brokenOff)), "retry (nobody), retry (nobody)",
+			boundBy(page, Session), 4, times(2, reached(brokenOff)), "retry (nobody), retry (nobody)",
 		},
 		"a session tests another exit before it gives up": {
-			bound(page, Session), 4, fourTimes(deadHost, opened),
+			boundBy(page, Session), 4, fourTimes(deadHost, opened),
 			thrice + "retry testing if free (unclear), retry if free",
 		},
 		"a failed handshake is worth waiting for another exit": {
@@ -171,7 +171,7 @@ func TestFailures_OnlyAPageOutlastsTheBrokenEntriesOfAList(t *testing.T) {
 			impatient, 4, times(3, listed.after(10*time.Second)), "... fail upstream_failed (proxy)",
 		},
 		"a strict session leaves no entry": {
-			bound(page, StrictSession), 4, fourTimes(listed), thrice + "fail upstream_failed (proxy)",
+			boundBy(page, StrictSession), 4, fourTimes(listed), thrice + "fail upstream_failed (proxy)",
 		},
 	})
 }
@@ -187,7 +187,7 @@ func TestFailures_FurtherExitsAreTriedWithinBounds(t *testing.T) {
 			page, 4, []played{reached(untrusted).after(late)}, "fail tls_certificate_error (certificate)",
 		},
 		"a session tests a tunnel before it leaves a forger": {
-			bound(page, Session), 4, []played{reached(untrusted)}, "retry testing (certificate)",
+			boundBy(page, Session), 4, []played{reached(untrusted)}, "retry testing (certificate)",
 		},
 		"dead proxies are no forgers": {
 			page, 4, times(3, reached(dead)), "... fail upstream_failed (proxy)",
@@ -196,14 +196,14 @@ func TestFailures_FurtherExitsAreTriedWithinBounds(t *testing.T) {
 			tunnel, 4, []played{noID.after(late)}, "fail no_exit (all IDs)",
 		},
 		"a long list of IPv6 exits for an IPv4 site": {
-			tunnel, 4, times(maxFree+maxFailedExits, unroutable),
+			tunnel, 4, times(fixedLimits[unroutableExits]+fixedLimits[failedExits], unroutable),
 			"... retry (route), fail destination_ip_unroutable (route)",
 		},
 		"IPv6 exits that take long": {
 			tunnel, 4, []played{unroutable.after(late)}, "fail destination_ip_unroutable (route)",
 		},
 		"a session tests a tunnel before it moves for a route": {
-			bound(tunnel, Session), 4, []played{unroutable}, "retry testing (route)",
+			boundBy(tunnel, Session), 4, []played{unroutable}, "retry testing (route)",
 		},
 	})
 }

@@ -8,12 +8,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 )
 
 func (s *State) afterRejection(e *Event) Action {
 	if e.PerRequest {
-		return afterPaidRejection(s, e)
+		return s.afterPaidRejection(e)
 	}
 	if s.isBrief(e) {
 		return s.afterBriefRejection(e)
@@ -26,14 +25,12 @@ func (s *State) afterRejection(e *Event) Action {
 	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.HasRetryAfter
 	onlyExitRefused := s.Binding == StrictSession && e.Sign.Outcome == site.Refused && !saysLimit
 	switch {
-	case !s.mayRepeat(e.MaxTries):
-		a = Action{Step: Relay, Rule: s.whyNotRepeated()}
+	case !s.mayRepeat():
+		a = stop(s.whyNotRepeated())
 	case onlyExitRefused:
-		a = Action{Step: Relay, Rule: stopStrictSession}
+		a = stop(stopStrictSession)
 	default:
-		// The site has responded, so the earlier failures to reach it no longer count.
-		s.blocked.responses++
-		s.failures = failures{}
+		s.noteResponse()
 	}
 
 	// The rejection of a third-party resource of a page causes no ban, but it is still reported if
@@ -52,7 +49,7 @@ func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
 	b := &s.blocked
 	b.sign = e.Sign
 	b.retryAfter = e.RetryAfter
-	guesses := e.MaxTries - b.spent - 1
+	guesses := s.left(usualTries) - 1
 	switch {
 	case s.Decoration && e.Now.Add(e.RetryAfter).After(s.Deadline):
 		guesses = 0
@@ -65,22 +62,22 @@ func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
 		RetryAfter: e.RetryAfter,
 		Guesses:    guesses,
 		Last:       !awaited,
-		NeedsProof: awaited && !s.stated.hasLeft(2),
+		NeedsProof: awaited && s.left(statedTries) < 2,
 	}
 }
 
 func (s *State) afterVerdict(e *Event) Action {
 	switch v := e.Verdict; {
 	case s.sessionTier.isInHigherTier(e) && v != blocks.ExitRefused:
-		return s.abandon(e, stopHigherTierFailed)
+		return stop(stopHigherTierFailed)
 	case v == blocks.Undecided:
-		return s.abandon(e, stopNoVerdict)
+		return stop(stopNoVerdict)
 	case e.Final:
-		return s.abandon(e, cmp.Or(Rule(e.LastTryRule), stopFinalVerdict))
+		return stop(cmp.Or(Rule(e.LastTryRule), stopFinalVerdict))
 	case v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
-		return s.abandon(e, stopStrictSession)
-	case s.errorPages.showDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
-		return s.abandon(e, stopDeadHost)
+		return stop(stopStrictSession)
+	case s.showsDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
+		return stop(stopDeadHost)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.PausedOnSuspicion, v == blocks.ProbablyOccasional:
 		return s.afterExitsFault(e)
 	case s.explores(e):
@@ -91,50 +88,49 @@ func (s *State) afterVerdict(e *Event) Action {
 	return s.afterForbidden(e)
 }
 
-func (s *State) abandon(e *Event, rule Rule) Action {
-	return s.giveUp(e, rule, cmp.Or(s.failures.last, failure.NothingFree))
-}
-
 // afterExitsFault handles a rejection for which the exit or the login is, or may turn out to be,
 // the cause. Until the request's deadline, such a try does not count against maxTries, because it
 // says nothing about the URL so far.
 func (s *State) afterExitsFault(e *Event) Action {
 	b := &s.blocked
-	b.free++
+	s.tries.charge(freeTries)
 	if e.OnLogin {
-		b.forbidden = 0
+		s.tries.refund(forbiddenTries)
 		b.extra = 0
 	}
 
 	b.wait = exits.WaitForAny
-	if free := e.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(e.MaxTries) {
-		return s.abandon(e, stopNoFreeTries)
+	if !e.Now.Before(s.Deadline) || s.left(freeTries) < 0 {
+		s.spend(e)
+		if s.left(usualTries) <= 0 {
+			return stop(stopNoFreeTries)
+		}
 	}
 
 	var pause time.Duration
-	rule := retryExitMayBeCause
+	rule, free := retryExitMayBeCause, s.tries.used(freeTries)
 	switch {
 	case e.Verdict == blocks.ExitRefused:
 		// The site refuses this exit, which says nothing about the next exit, so no pause is
 		// needed.
 		rule = retryExitIsRefused
-	case b.sign.HasRetryAfter && b.free >= quickEnds:
+	case b.sign.HasRetryAfter && free >= quickEnds:
 		// A site may keep asking for the same short wait for ever, so the pauses grow.
 		rule = retryWaitIsStatedAgain
-		pause = forFalseEnd.After(b.free - quickEnds)
-	case e.Guest && b.free >= quickAsGuest:
+		pause = forFalseEnd.After(free - quickEnds)
+	case e.Guest && free >= quickAsGuest:
 		// The host only seems to belong to a hosting platform with a shared rate limit, and may
 		// reject every client. The request therefore pauses, and requests for the platform's other
 		// hosts test that limit instead.
 		rule = retryPlatformMayLimit
-		pause = forGuest.After(b.free - quickAsGuest)
-	case b.free > quickFree:
+		pause = forGuest.After(free - quickAsGuest)
+	case free > quickFree:
 		// The rate limit is probably not per address. The request pauses, so that it does not use
 		// up its tries on a long list of exits.
 		rule = retryManyRejections
-		pause = forLimit.After((b.free - quickFree) / 3)
-	case e.Verdict == blocks.ProbablyOccasional && b.byChance > 0 &&
-		b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries:
+		pause = forLimit.After((free - quickFree) / 3)
+	case e.Verdict == blocks.ProbablyOccasional && s.tries.used(chanceTries) > 0 &&
+		b.sign.Outcome == site.Limited && s.left(usualTries)-e.Strikes <= 2:
 		// The next try may be the request's last, so the pause is long enough to outlast a limit on
 		// requests per second.
 		rule = retryLastAfterLimit
@@ -152,27 +148,27 @@ func (s *State) afterExitsFault(e *Event) Action {
 // because only then may that tier do better.
 func (s *State) afterChance(e *Event) Action {
 	b := &s.blocked
-	pause := e.restOf(forLuck.After(b.byChance + e.Strikes))
+	pause := e.restOf(forLuck.After(s.tries.used(chanceTries) + e.Strikes))
 	if b.sign.Outcome == site.Limited {
 		// The rate limit may apply to only a part of the site, so the request waits as long as the
 		// site has asked.
 		pause = max(pause, b.retryAfter)
 	}
-	b.byChance++
-	b.spent++
+	s.tries.charge(chanceTries)
+	s.spend(e)
 	b.wait = exits.WaitForAny
 
-	left := e.MaxTries - b.spent - e.Strikes + e.ExtraTries
+	left := s.left(usualTries) - e.Strikes + e.ExtraTries
 	if left == 1 && b.sign.Outcome == site.Limited && e.Now.Add(lastPause).Before(s.Deadline) {
 		pause = max(pause, e.restOf(lastPause))
 	}
 
 	resume := e.Now.Add(pause)
 	if left <= 0 {
-		return s.abandon(e, stopNoTriesLeft)
+		return stop(stopNoTriesLeft)
 	}
 	if resume.After(s.Deadline) {
-		return s.abandon(e, stopPauseIsTooLong)
+		return stop(stopPauseIsTooLong)
 	}
 
 	rule := retryMayBeChance
@@ -200,7 +196,7 @@ func (s *State) afterForbidden(e *Event) Action {
 	extra := b.extra.Has(e.Tier)
 	if e.Verdict == blocks.Forbidden {
 		b.extra |= policy.Above(e.Tier)
-		b.forbidden++
+		s.tries.charge(forbiddenTries)
 	}
 
 	rejectsMany := e.ExtraTries > 0 && e.SiteHasWorked && !e.Unpromising && !s.HasBody
@@ -215,24 +211,27 @@ func (s *State) afterForbidden(e *Event) Action {
 	if mayBeLimit && worthPatience {
 		excused = e.ExtraTries
 	}
-	b.inTier++
+	s.tries.charge(tierTries)
+	s.spend(e)
 	b.wait = exits.NoWait
-	if !b.spend(e.MaxTries+excused) || extra {
+
+	left := s.left(usualTries) + excused
+	if left <= 0 || extra {
 		groupMayBeBlocked := e.Verdict == blocks.Unknown && e.Unpromising
 		if groupMayBeBlocked && s.sessionTier.mayMoveUp(e, b.sign, s.Path) {
 			return s.sessionTier.moveUp()
 		}
 		if extra {
-			return s.abandon(e, stopForbidden)
+			return stop(stopForbidden)
 		}
-		return s.abandon(e, stopNoTriesLeft)
+		return stop(stopNoTriesLeft)
 	}
 
-	later := s.resumeAfter(forRecovery.After(b.spent-1), e.Now)
-	tierHasFailed := e.Unpromising || b.inTier >= triesPerTier
+	later := s.resumeAfter(forRecovery.After(s.spent()-1), e.Now)
+	tierHasFailed := e.Unpromising || s.tries.used(tierTries) >= triesPerTier
 	staysInTier := !e.HasDearer || mayBeLimit
 	switch {
-	case s.inSession() && b.forbidden < maxForbidden:
+	case s.inSession() && s.left(forbiddenTries) > 0:
 		// The session tries again later: another request may soon find a page that shows whether
 		// the exit is refused, and a control request may have got past a rate limit by luck.
 		b.wait = exits.WaitForAny
@@ -240,22 +239,22 @@ func (s *State) afterForbidden(e *Event) Action {
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
 	// A forbidden URL is no reason to move a session. A logged-in request would only get the login
 	// form through another exit.
-	case tierHasFailed && !staysInTier, e.HasDearer && b.spent+1 == e.MaxTries+excused:
+	case tierHasFailed && !staysInTier, e.HasDearer && left == 1:
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
-		b.inTier = 0
+		s.tries.refund(tierTries)
 		b.leftWorkingGroup = e.SiteHasWorked && !e.Unpromising
 		return Action{Step: Retry, Rule: retryNetworkMayBeRefused, next: higherTier}
-	case b.forbidden >= maxForbidden:
+	case s.left(forbiddenTries) <= 0:
 	// The URL is forbidden through every exit that was worth trying.
 	case e.Verdict == blocks.Unknown && staysInTier:
 		// The rejection may be a rate limit that the control requests have run into too, so the
 		// retry is delayed.
-		if b.spent >= e.MaxTries {
+		if s.left(usualTries) <= 0 {
 			return Action{Step: Retry, Rule: retryExtraTry, NotBefore: later}
 		}
 		return Action{Step: Retry, Rule: retryMayBeLimit, NotBefore: later}
 	default:
-		return Action{Step: Retry, Rule: retryURLMayBeForbidden}
+		return retryBy(retryURLMayBeForbidden)
 	}
-	return s.abandon(e, stopForbidden)
+	return stop(stopForbidden)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRejections_AStrictSessionWaitsOnlyForWhatCanPass(t *testing.T) {
-	strict := bound(page, StrictSession)
+	strict := boundBy(page, StrictSession)
 	checkStories(t, map[string]story{
 		"a server error": {
 			strict, 4, []played{serverError, chance}, "verdict, retry in 250ms",
@@ -31,7 +31,7 @@ func TestRejections_FreeTriesAreSpacedAndBounded(t *testing.T) {
 	guest := held.with(func(e *played) { e.Guest = true })
 	checkStories(t, map[string]story{
 		"a long list that is banned throughout": {
-			page, 2, times(maxFree+2, blocked, refused), "... verdict, retry, verdict, replay",
+			page, 2, times(fixedLimits[unroutableExits]+2, blocked, refused), "... verdict, retry, verdict, replay",
 		},
 		"a platform's host that rejects everybody": {
 			page, 4, times(2, limited(0), guest), "verdict, retry, verdict, retry in 1s",
@@ -129,10 +129,10 @@ func TestRejections_AForbiddenURLCostsFewTries(t *testing.T) {
 			"verdict, retry higher if free, verdict, replay",
 		},
 		"none through an exit that lacks the login": {
-			bound(page, Login), 4, []played{blocked, forbidden}, "verdict, replay",
+			boundBy(page, Login), 4, []played{blocked, forbidden}, "verdict, replay",
 		},
 		"a login goes on while the cause is unknown": {
-			bound(page, Login), 4, []played{blocked, unknown}, "verdict, retry in 250ms if free",
+			boundBy(page, Login), 4, []played{blocked, unknown}, "verdict, retry in 250ms if free",
 		},
 		"a response that breaks off in its head is not hidden by an earlier refusal": {
 			page, 4, []played{blocked, forbidden, fault(transport.Garbled, transport.Answered)},

@@ -36,43 +36,43 @@ func TestDecide(t *testing.T) {
 			"retry if free (unclear), retry higher if free (unclear)",
 		},
 		"a pinned request": {
-			bound(tunnel, Pinned), 4, []played{dead}, "fail upstream_failed (proxy)",
+			boundBy(tunnel, Pinned), 4, []played{dead}, "fail upstream_failed (proxy)",
 		},
 		"a strict session": {
-			bound(tunnel, StrictSession), 4, fourTimes(dead), thrice + "fail upstream_failed (proxy)",
+			boundBy(tunnel, StrictSession), 4, fourTimes(dead), thrice + "fail upstream_failed (proxy)",
 		},
 		"a session repeats a refused connection": {
-			bound(tunnel, Session), 4, []played{unreachable, dead, opened},
+			boundBy(tunnel, Session), 4, []played{unreachable, dead, opened},
 			"retry (chance), retry (chance), relay",
 		},
 		"but not a forbidden one": {
-			bound(tunnel, Session), 4, []played{forbiddenHost}, "retry testing if free (unclear)",
+			boundBy(tunnel, Session), 4, []played{forbiddenHost}, "retry testing if free (unclear)",
 		},
 		"nor one that has taken long": {
-			bound(tunnel, Session), 4, []played{unreachable, unreachable.after(16 * time.Second)},
+			boundBy(tunnel, Session), 4, []played{unreachable, unreachable.after(16 * time.Second)},
 			"retry (chance), retry testing if free (unclear)",
 		},
 		"a session leaves a dead proxy": {
-			bound(tunnel, Session), 4, fourTimes(dead, opened), thrice + "retry if free (proxy), relay",
+			boundBy(tunnel, Session), 4, fourTimes(dead, opened), thrice + "retry if free (proxy), relay",
 		},
 		"a session moves after a tunnel test": {
-			bound(tunnel, Session), 4, fourTimes(unreachable, opened, opened),
+			boundBy(tunnel, Session), 4, fourTimes(unreachable, opened, opened),
 			thrice + "retry testing if free (unclear), retry if free, relay",
 		},
 		"a tunnel test fails too": {
-			bound(tunnel, Session), 4, fourTimes(unreachable, dead, noExit),
+			boundBy(tunnel, Session), 4, fourTimes(unreachable, dead, noExit),
 			thrice + "retry testing if free (unclear), retry testing if free (proxy), fail destination_unavailable",
 		},
 		"another site moves no session": {
-			bound(tunnel, Session), 4, slices.Repeat([]played{unreachable.outside()}, 3),
+			boundBy(tunnel, Session), 4, slices.Repeat([]played{unreachable.outside()}, 3),
 			"retry (chance), retry (chance), fail destination_unavailable (unclear)",
 		},
 		"unless the proxy is dead": {
-			bound(tunnel, Session), 4, slices.Repeat([]played{dead.outside()}, 3),
+			boundBy(tunnel, Session), 4, slices.Repeat([]played{dead.outside()}, 3),
 			"retry (chance), retry (chance), retry if free (proxy)",
 		},
 		"a plain session tests a refused tunnel too": {
-			bound(get, Session), 4, []played{forbiddenHost}, "retry testing if free (unclear)",
+			boundBy(get, Session), 4, []played{forbiddenHost}, "retry testing if free (unclear)",
 		},
 		"a refused link returns once": {
 			page, 4, []played{blocked, forbidden.mayReturn().dearer(), blocked, forbidden.mayReturn()},
@@ -80,7 +80,7 @@ func TestDecide(t *testing.T) {
 		},
 		"but not if its exit is the cause": {page, 4, []played{blocked, held.mayReturn()}, "verdict, retry"},
 		"five IDs without an exit": {
-			bound(tunnel, StrictSession), 4, []played{noID, noID, noID, noID, noID},
+			boundBy(tunnel, StrictSession), 4, []played{noID, noID, noID, noID, noID},
 			"retry (ID), retry (ID), retry (ID), retry (ID), fail no_exit (all IDs)",
 		},
 		"a site that the vendor prohibits": {
@@ -91,7 +91,7 @@ func TestDecide(t *testing.T) {
 		"a POST without a response":    {post, 4, []played{reset}, "fail upstream_failed (suspected)"},
 		"a POST that was not sent":     {post, 4, []played{dead}, "retry if free (proxy)"},
 		"a POST on a stale connection": {post, 4, []played{stale}, "fail upstream_failed (nobody)"},
-		"a GET on a stale connection":  {bound(get, StrictSession), 4, []played{stale}, "retry (nobody)"},
+		"a GET on a stale connection":  {boundBy(get, StrictSession), 4, []played{stale}, "retry (nobody)"},
 		"three cuts": {
 			get, 4, []played{cut, cut, cut},
 			"retry if free (nobody), retry if free (nobody), fail upstream_failed (nobody)",
@@ -115,7 +115,7 @@ func TestDecide(t *testing.T) {
 		"resets spend maxTries": {
 			page, 2, []played{reset, reset}, "retry (unclear), fail connection_terminated (unclear)",
 		},
-		"a session tries its exit again": {bound(page, Session), 4, []played{reset}, "retry (nobody)"},
+		"a session tries its exit again": {boundBy(page, Session), 4, []played{reset}, "retry (nobody)"},
 		"a certificate that is not valid": {
 			page, 4, slices.Repeat([]played{untrusted.dearer()}, 3),
 			"retry if free (certificate), retry if free (certificate), fail tls_certificate_error (certificate)",
@@ -151,7 +151,7 @@ func TestDecide(t *testing.T) {
 			"verdict, retry if free, verdict, replay",
 		},
 		"also in a session": {
-			bound(page, Session), 4, []played{blocked, forbidden, blocked, forbidden},
+			boundBy(page, Session), 4, []played{blocked, forbidden, blocked, forbidden},
 			"verdict, retry in 250ms, verdict, replay",
 		},
 		"and one in a higher tier": {page, 9, []played{
@@ -206,7 +206,7 @@ func TestDecide(t *testing.T) {
 		},
 		"and a POST that was not sent waits": {order, 4, []played{downSite, held}, "verdict (nobody), retry"},
 		"a blocked POST":                     {order, 4, []played{blocked}, "relay"},
-		"a blocked strict session":           {bound(page, StrictSession), 4, []played{blocked}, "relay"},
+		"a blocked strict session":           {boundBy(page, StrictSession), 4, []played{blocked}, "relay"},
 		"maxTries 1":                         {page, 1, []played{short}, "relay"},
 		"a limited POST":                     {order, 4, []played{short}, "relay"},
 		"the pauses grow although the end does not": {
@@ -228,7 +228,7 @@ func TestDecide(t *testing.T) {
 			page, 4, []played{limited(time.Hour), chance.dearer()}, "verdict, replay",
 		},
 		"a strict session waits for a limit": {
-			bound(page, StrictSession), 4, []played{short, held}, "verdict, retry",
+			boundBy(page, StrictSession), 4, []played{short, held}, "verdict, retry",
 		},
 		"untried exits get a try beyond maxTries": {
 			page, 2, slices.Repeat([]played{blocked, untried}, 22),
@@ -244,12 +244,12 @@ func TestDecide(t *testing.T) {
 			"verdict, retry higher if free, verdict, replay",
 		},
 		"a new session tries a higher tier once": {
-			bound(page, Session), 2,
+			boundBy(page, Session), 2,
 			slices.Repeat([]played{blocked, newSession(unknown).with(func(e *played) { e.Tier = 1 })}, 4),
 			"verdict, retry in 250ms, verdict, retry higher if free, verdict, retry lower if free, verdict, replay",
 		},
 		"and returns after a failure there": {
-			bound(page, Session), 2,
+			boundBy(page, Session), 2,
 			[]played{
 				blocked, newSession(unknown), blocked, newSession(unknown),
 				forbiddenHost.with(func(e *played) { e.Tier = 1 }), noExit,
@@ -257,7 +257,7 @@ func TestDecide(t *testing.T) {
 			"verdict, retry in 250ms, verdict, retry higher if free, retry testing if free (unclear), retry lower if free",
 		},
 		"but not for a URL that is forbidden": {
-			bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(forbidden)},
+			boundBy(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(forbidden)},
 			"verdict, retry in 250ms, verdict, replay",
 		},
 		"a brief effort relays the last refusal": {

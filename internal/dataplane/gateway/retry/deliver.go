@@ -70,7 +70,7 @@ func (r *run) relay(c exits.Conclusion) *message.Response {
 		resp.Meter = t
 	}
 
-	r.req.Spent = r.state.spent()
+	r.req.Spent = max(r.state.spent(), r.state.MaxTries-r.state.left(statedTries))
 	r.describe(resp, t)
 	if r.req.IsTunnel() {
 		// A tunnel can stay open for a long time and no longer needs r.last, which is therefore

@@ -20,19 +20,13 @@ const (
 	// briefConnections is how many exits of a tier a request tries in a broad crawl (a few URLs
 	// from each of many hosts), if its connections fail.
 	briefConnections = 3
-	// maxExplored limits how many exits one request tries at a site that has served no exit so far.
-	// If the site accepts a fifth of a proxy list, this many tries find a working exit for 99
-	// requests in 100.
-	maxExplored = 20
 )
 
 // briefEffort is the state of a request that gets only a few quick tries, because it is part of a
 // broad crawl (a few URLs from each of many hosts), which has no time for failing hosts.
 type briefEffort struct {
-	// tries counts the request's tries in the tier that the field tier names. It is 0 unless the
-	// request has been limited to a few quick tries, as in a broad crawl.
-	tries int
-	tier  policy.Tier
+	// tier is that of the request's quickTries.
+	tier policy.Tier
 	// waitedForRoom says that the request has used its one extra try for a proxy that may have
 	// reached its connection limit.
 	waitedForRoom bool
@@ -56,8 +50,7 @@ func (s *State) isBrief(e *Event) bool {
 	if e.Kind != Failed || s.inSession() {
 		return e.Kind == Rejected
 	}
-	blame := s.assess(e).blame
-	return blame == exits.BlameUnclear || blame == exits.BlameSuspected || blame == exits.BlameCertificate
+	return e.blame == exits.BlameUnclear || e.blame == exits.BlameSuspected || e.blame == exits.BlameCertificate
 }
 
 // briefLimit returns how many tries a request gets in the tier of e if it is only worth a few quick
@@ -81,78 +74,74 @@ func briefLimit(e *Event) int {
 	return briefRetries
 }
 
-// tryBriefly counts e as one of the few quick tries that a request gets in a broad crawl. It
-// returns the action for the next try, and whether the request goes on to another exit at once.
-func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
+// tryBriefly counts e as one of the few quick tries that a request gets in a broad crawl, and returns
+// what follows.
+func (s *State) tryBriefly(e *Event) Action {
 	if s.brief.tier != e.Tier {
 		s.brief = briefEffort{tier: e.Tier, awaitedFirstPage: s.brief.awaitedFirstPage}
+		s.tries.refund(quickTries)
 	}
 	s.blocked.wait = exits.NoWait
 	if e.MadeRoom && e.Effort == breadth.Brief && !s.brief.waitedForRoom {
 		// The proxy may have refused the connection because it was full, so the request gets one
 		// extra try.
 		s.brief.waitedForRoom = true
-		return Action{Step: Retry, Rule: retryProxyWasFull, next: sameExits, NotBefore: e.Now.Add(forLuck.First)}, true
+		return Action{Step: Retry, Rule: retryProxyWasFull, next: sameExits, NotBefore: e.Now.Add(forLuck.First)}
 	}
 
-	s.brief.tries++
+	s.tries.charge(quickTries)
 	if blocks.IsRobots(s.Path) {
 		// robots.txt is often forbidden to everybody, so its rejection does not justify a control
 		// request in a tier that costs more.
 		s.blocked.extra |= policy.Above(e.Tier)
 	}
 
-	if s.brief.tries < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
+	if s.tries.used(quickTries) < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
 		if e.Sign.Final || s.brief.awaitedFirstPage {
-			return Action{Step: Retry, Rule: retryBriefly}, true
+			return retryBy(retryBriefly)
 		}
 		// A busy host can reject requests in any way except with a challenge page, so the request
 		// first waits to see whether the host serves another request.
 		s.brief.awaitedFirstPage = true
-		return Action{Step: AwaitFirstPage, Rule: retryAfterOtherRequests}, true
+		return Action{Step: AwaitFirstPage, Rule: retryAfterOtherRequests}
 	}
 
 	// A host can refuse a whole network, so a higher tier of proxies may still help.
-	goesOn = e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign)
-	return Action{Step: Retry, Rule: retryNetworkMayBeRefused, next: higherTier}, goesOn
+	if e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign) {
+		return Action{Step: Retry, Rule: retryNetworkMayBeRefused, next: higherTier}
+	}
+	return stop(stopBriefEffort)
 }
 
 // afterBriefRejection handles the rejection of a request that gets only a few quick tries, as in a
 // broad crawl. When those are used up, the client gets the host's own response.
 func (s *State) afterBriefRejection(e *Event) Action {
-	a, goesOn := s.tryBriefly(e)
+	a := s.tryBriefly(e)
 	movesSession := e.SessionHasBetterExit && blocks.MayBeBan(e.Sign)
 	keepsExit := s.inSession() && !movesSession
-	sessionHasRetried := keepsExit && s.brief.tries >= briefRetries
-	if !s.mayRepeat(e.MaxTries) {
-		return Action{Step: Relay, Rule: s.whyNotRepeated()}
-	}
-	if !goesOn || sessionHasRetried {
-		return Action{Step: Relay, Rule: stopBriefEffort}
+	switch {
+	case !s.mayRepeat():
+		return stop(s.whyNotRepeated())
+	case a.Step == giveUp, keepsExit && s.tries.used(quickTries) >= briefRetries:
+		return stop(stopBriefEffort)
 	}
 
-	s.blocked.responses++
-	s.failures = failures{}
+	s.noteResponse()
 	a.PassExit = a.next != sameExits && !keepsExit
 	return a
 }
 
 func (s *State) afterBriefFailure(e *Event) Action {
-	t := s.assess(e)
-	s.failures.add(&t, otherExit, exits.NoWait)
-	a, goesOn := s.tryBriefly(e)
+	s.addFailure(e, otherExit, exits.NoWait)
+	a := s.tryBriefly(e)
 	switch {
-	case t.isFinal():
-		a = s.giveUp(e, stopNotRepeatable, t.cause)
-	case t.ClientLeft:
-		a = s.giveUp(e, stopClientLeft, t.cause)
-	case !goesOn:
-		a = s.giveUp(e, stopBriefEffort, t.cause)
-	case t.late:
-		a = s.giveUp(e, stopConnectTime, t.cause)
+	case e.isFinal():
+		return stop(stopNotRepeatable)
+	case e.ClientLeft:
+		return stop(stopClientLeft)
+	case e.late && a.Step != giveUp:
+		return stop(stopConnectTime)
 	}
-	a.Cause = t.cause
-	a.Blame = t.blame
 	return a
 }
 
@@ -163,7 +152,7 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 	switch {
 	case effort == breadth.Full, s.inSession():
 		return transport.RepeatAll
-	case effort == breadth.Brief && s.brief.tries+1 >= briefConnections:
+	case effort == breadth.Brief && s.tries.used(quickTries)+1 >= briefConnections:
 		return transport.RepeatForRoom
 	}
 	return transport.RepeatNone
@@ -173,7 +162,7 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 // brief effort (a few quick tries) and has got no page.
 func (s *State) endsBriefEffort(e *Event, step Step) bool {
 	isJudgedBriefly := s.sessionTier.hasAskedForVerdict() && e.Effort == breadth.Brief
-	wasBrief := s.brief.tries > 0 || isJudgedBriefly
+	wasBrief := s.tries.used(quickTries) > 0 || isJudgedBriefly
 	return wasBrief && step.endsRequest() && e.Kind != Normal
 }
 
@@ -191,7 +180,7 @@ func (s *State) reach() breadth.Reach {
 // client may have no other request that could find them. If a higher tier of proxies is available,
 // the usual rules get the page sooner.
 func (s *State) mayExplore(e *Event) bool {
-	if s.blocked.explored >= maxExplored || !e.Now.Before(s.Deadline) {
+	if s.left(exploringTries) <= 0 || !e.Now.Before(s.Deadline) {
 		return false
 	}
 	if s.blocked.extra.Has(e.Tier) || s.blocked.leftWorkingGroup {
@@ -199,7 +188,7 @@ func (s *State) mayExplore(e *Event) bool {
 		return false
 	}
 	if s.inSession() {
-		hasTriesLeft := e.Effort == breadth.Full || s.blocked.explored < briefTries
+		hasTriesLeft := e.Effort == breadth.Full || s.tries.used(exploringTries) < briefTries
 		return e.SessionHasBetterExit && e.Verdict != blocks.Forbidden && hasTriesLeft
 	}
 	return e.CanExplore && !e.HasDearer && s.Binding == Unbound
@@ -214,35 +203,24 @@ func (s *State) explores(e *Event) bool {
 
 // exploresAfter reports whether, after a connection that the site may have turned away, the request
 // tries a further exit that the site has not rejected yet (see mayExplore).
-func (s *State) exploresAfter(t *failedTry) bool {
+func (s *State) exploresAfter(e *Event) bool {
 	// For a session, only a connection reset counts, because only a reset shows that the site is
 	// up. A session must not move when the site is down.
-	turnedAway := t.cause == failure.SiteReset
+	turnedAway := e.cause == failure.SiteReset
 	if !s.inSession() {
-		turnedAway = turnedAway || t.Sign == site.NoConnection
+		turnedAway = turnedAway || e.Sign == site.NoConnection
 	}
-	return t.Kind == Failed && turnedAway && !t.isFinal() && !t.ClientLeft && s.mayExplore(&t.Event)
-}
-
-// exploreAfter calls explore to try a further exit after a connection that the site may have turned
-// away, and records the cause of that failure.
-func (s *State) exploreAfter(t *failedTry) Action {
-	s.failures.last = t.cause
-	a := s.explore(&t.Event)
-	a.Cause = t.cause
-	a.Blame = t.blame
-	return a
+	return e.Kind == Failed && turnedAway && !e.isFinal() && !e.ClientLeft && s.mayExplore(e)
 }
 
 // explore retries the request at once through an exit that the site has not rejected yet. It never
 // spends the last two of the request's maxTries, which remain available with their pauses, in case
 // the site fails only for a moment.
 func (s *State) explore(e *Event) Action {
-	b := &s.blocked
-	b.explored++
-	if b.spent+2 < e.MaxTries {
-		b.spent++
+	s.tries.charge(exploringTries)
+	if s.left(usualTries) > 2 {
+		s.spend(e)
 	}
-	b.wait = exits.NoWait
-	return Action{Step: Retry, Rule: retryUnseenExit}
+	s.blocked.wait = exits.NoWait
+	return retryBy(retryUnseenExit)
 }

@@ -47,14 +47,14 @@ func TestBriefEffort_TriesAFewExitsWithoutAPause(t *testing.T) {
 			page, 4, []played{single(full)}, "fail destination_unavailable (unclear)",
 		},
 		"a session tries its own exit twice": {
-			bound(page, Session), 4, times(2, brief(challenged)), "retry if free, relay",
+			boundBy(page, Session), 4, times(2, brief(challenged)), "retry if free, relay",
 		},
 		"a new session goes on through better exits": {
-			bound(page, Session), 4, times(3, brief(challenged.movable())),
+			boundBy(page, Session), 4, times(3, brief(challenged.movable())),
 			"retry if free, retry if free, retry if free",
 		},
 		"a session's tunnel test is not cut short": {
-			bound(page, Session), 4, times(4, brief(unreachable)),
+			boundBy(page, Session), 4, times(4, brief(unreachable)),
 			"... retry testing if free (unclear), retry testing if free (unclear)",
 		},
 	})
@@ -62,7 +62,7 @@ func TestBriefEffort_TriesAFewExitsWithoutAPause(t *testing.T) {
 
 func TestBriefEffort_GivesUpAHostOnlyIfItEndsWithoutAPage(t *testing.T) {
 	const keeps, forOwnExit, forAll = "keeps the host", "gives it up for one exit", "gives it up for all exits"
-	session, undecided := bound(page, Session), judged(blocks.Undecided)
+	session, undecided := boundBy(page, Session), judged(blocks.Undecided)
 	for name, s := range map[string]story{
 		"every exit is refused":                 {page, 4, times(4, brief(blocked)), forAll},
 		"the list has no further exit":          {page, 4, []played{brief(blocked), noExit}, forAll},
@@ -102,7 +102,7 @@ func TestBriefEffort_AsksWhetherTheProxyIsFullOnlyWithItsLastConnection(t *testi
 }
 
 func TestExploring_LooksForOneOfTheFewAddressesThatASiteAccepts(t *testing.T) {
-	session := bound(page, Session)
+	session := boundBy(page, Session)
 	doubtful := forbidden.explorable().with(func(e *played) { e.ExitNotCleared = true })
 	checkStories(t, map[string]story{
 		"after a refusal whose control is unproven": {
@@ -129,7 +129,7 @@ func TestExploring_LooksForOneOfTheFewAddressesThatASiteAccepts(t *testing.T) {
 			page, 2, []played{blocked, untried.dearer()}, "verdict, retry in 250ms higher",
 		},
 		"a login keeps its exit": {
-			bound(page, Login), 2, times(2, blocked, untried), "... verdict, replay",
+			boundBy(page, Login), 2, times(2, blocked, untried), "... verdict, replay",
 		},
 		"the search ends with the wait": {
 			page, 2, []played{blocked, untried.after(time.Minute)}, "verdict, replay",

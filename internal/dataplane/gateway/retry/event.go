@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
@@ -27,11 +28,7 @@ type Event struct {
 	// Rejected and Judged. For the kind Opened, only Try and Findings are set.
 	Try *exits.Try
 	exits.Findings
-	// MaxTries is the maxTries of the try's Site.
-	MaxTries int
-	// StatesMaxTries says that the user has set the Site's maxTries explicitly.
-	StatesMaxTries bool
-	Tier           policy.Tier
+	Tier policy.Tier
 	// Listed says that the try's proxy is an entry of a proxy list.
 	Listed bool
 	// Rotating says that the try's proxy has many exits.
@@ -79,6 +76,16 @@ type Event struct {
 	// Took is how long the try and the verdict on its rejection have taken. It is set for the kind
 	// Judged.
 	Took time.Duration
+
+	// diagnosis is set by Decide, for the kinds Failed and BrokenOff.
+	diagnosis
+}
+
+// hasResponse reports whether the try is still open, with a response that the client can get.
+func (e *Event) hasResponse() bool { return e.Kind == Opened || e.Kind == Normal || e.Kind == Rejected }
+
+func (e *Event) isOverBudget() bool {
+	return e.Kind == NoExit && e.Refusal.Code == failure.CodeBudgetExhausted
 }
 
 // wasInterrupted reports whether the gateway or the client has ended the try, so that its failure
@@ -117,6 +124,8 @@ const (
 	// although the host has served no page.
 	HostStillFails
 )
+
+func (k Kind) isAboutTry() bool { return k != NoExit && k != HostServes && k != HostStillFails }
 
 // Action is what the retry loop does after an Event. It is the result of Decide.
 type Action struct {
@@ -164,6 +173,8 @@ const (
 	// AwaitFirstPage waits for other requests' tries at the same host to end before the request is
 	// retried.
 	AwaitFirstPage
+	// giveUp is what a rule asks for. Decide never returns it, because end turns it into another step.
+	giveUp
 )
 
 func (s Step) endsRequest() bool { return s == Fail || s == Relay || s == Replay }

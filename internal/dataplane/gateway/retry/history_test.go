@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,6 +35,7 @@ type step func(*script)
 func newScript(r Request) *script {
 	r.Deadline = start.Add(time.Minute)
 	r.DialTimeout = dialTimeout
+	r.MaxTries = cmp.Or(r.MaxTries, 4)
 	return &script{state: NewState(r), names: map[*exits.Try]string{}}
 }
 
@@ -42,7 +44,7 @@ func newScript(r Request) *script {
 func (s *script) through(exit string) Event {
 	s.state.attempt(start)
 	s.current = Event{
-		Now: start, Try: new(exits.Try), MaxTries: 4,
+		Now: start, Try: new(exits.Try),
 		Tier: policy.Tier(exit[len(exit)-1] - '0'), Rotating: strings.HasPrefix(exit, "id"),
 	}
 	s.names[s.current.Try] = exit
@@ -374,7 +376,8 @@ func TestHistory_HasOneLastResort(t *testing.T) {
 	}
 
 	finalLink := func(e *Event) { e.MayReturn, e.Final = true, true }
-	twoStated := func(e *Event) { e.MaxTries, e.StatesMaxTries, e.Unexplained = 2, true, 1 }
+	twoStated := Request{Mode: InspectedInTunnel, Repeat: Always, MaxTries: 2, StatesMaxTries: true}
+	unexplained := func(e *Event) { e.Unexplained = 1 }
 	checkHistories(t, map[string]historyCase{
 		"a response that fits needs none": {
 			aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.NoAdvice, 0)}, "replay",
@@ -393,11 +396,11 @@ func TestHistory_HasOneLastResort(t *testing.T) {
 		},
 		"a pinned request begins with it": {Request{Mode: Plain, Binding: Pinned}, nil, "last resort"},
 		"the last stated try still heeds the evidence": {
-			aPage, []step{rejects("a0", false, blocks.Paused, twoStated)}, "",
+			twoStated, []step{rejects("a0", false, blocks.Paused, unexplained)}, "",
 		},
 		"but is relayed": {
-			aPage,
-			[]step{rejects("a0", false, blocks.Paused, twoStated), refuses("b0", blocks.Undecided, twoStated)},
+			twoStated,
+			[]step{rejects("a0", false, blocks.Paused, unexplained), refuses("b0", blocks.Undecided, unexplained)},
 			"relay",
 		},
 	})

@@ -106,7 +106,7 @@ func (r *run) decide(event *Event) (next Action) {
 // endTry ends the last try and releases its exit, if kind is a kind of event after which the try is
 // still open. If the try has failed, cause is the error that is recorded for it.
 func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
-	r.req.FailedTries = r.state.failures.tries() + r.state.outage.tries
+	r.req.FailedTries = r.state.tries.used(failedTries) + r.state.outage.tries
 	switch kind {
 	case Failed, BrokenOff:
 		r.last.Close()

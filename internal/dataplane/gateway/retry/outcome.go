@@ -90,7 +90,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	found := r.report(exits.Outcome{
 		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary,
 		Fields: platforms.FieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
-		MayBeChance: !isNormal && mayBeErrorPage && r.mayBlameChance(quality.Connecting, transport.Sent),
+		MayBeChance: !isNormal && mayBeErrorPage && r.state.mayBlameChance(quality.Connecting, transport.Sent),
 		Step:        quality.Connecting, Sign: summary.Sign,
 		NeedsHTTP2:       isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,
 		MayBeDeadLink:    mayBeDeadLink,
@@ -138,10 +138,6 @@ func (r *run) mayBeErrorPage(t *tries.RoundTrip) bool {
 		!t.Attempt.IsSurelySites(r.req.Request, &t.Response.Head)
 }
 
-func (r *run) mayBlameChance(step quality.Step, progress transport.Progress) bool {
-	return r.state.mayBlameChance(step, progress, r.maxTries(r.current))
-}
-
 // failedWithErrorPage takes the response to the last try for the proxy's own error page, and
 // returns the Event for a tunnel that the proxy has refused.
 func (r *run) failedWithErrorPage(ctx context.Context, found exits.Findings) Event {
@@ -165,7 +161,7 @@ func (r *run) failed(ctx context.Context) Event {
 
 	event := r.explain(ctx, kind)
 	event.Findings = r.report(exits.Outcome{
-		Kind: exits.Failed, MayBeChance: mayBeChance(&event) && r.mayBlameChance(t.Step, t.Fault.Progress),
+		Kind: exits.Failed, MayBeChance: mayBeChance(&event) && r.state.mayBlameChance(t.Step, t.Fault.Progress),
 		Step: t.Step, Sign: event.Sign,
 		NeedsHTTP2:    t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned,
 		MayBeDeadLink: mayBeDeadLink(&event),
@@ -207,7 +203,6 @@ func (r *run) event(ctx context.Context, kind Kind) Event {
 	t, last := r.current, r.req.LastExit
 	return Event{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Try: t,
-		MaxTries: r.maxTries(t), StatesMaxTries: t.Site().StatesMaxTries(),
 		Tier: t.Proxy().Tier, Listed: t.IsListed(), Rotating: t.ExitName() != "",
 		IPv6: t.UsesIPv6(), MadeRoom: r.last.Attempt.MadeRoom,
 		MayReturn:  last != exits.Ref{} && last != t.Ref() && last.Tier <= t.Proxy().Tier,

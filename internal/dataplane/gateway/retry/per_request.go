@@ -6,7 +6,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -17,9 +16,6 @@ import (
 // addresses by itself.
 
 const (
-	// maxPaidTries limits how many tries of one request go through proxies that charge per request.
-	// Such a vendor can return a block page and still bill it.
-	maxPaidTries = 2
 	// paidResponseTime is the default response timeout for a proxy that charges per request. It is
 	// longer than the vendors' own retries take, because a vendor can bill a request that the
 	// gateway has given up. Bright Data asks for 180 seconds, and Zyte allows 200.
@@ -45,27 +41,16 @@ func perRequestUseOf(req *pipeline.Request) exits.PerRequestUse {
 	return exits.WorthPaying
 }
 
-// paidTries counts the tries of a request that were sent at a price per request, even if the vendor
-// has then billed nothing. It leaves out tries that the vendor has rejected because of its own
-// limit.
-type paidTries int
-
-func (n *paidTries) update(e *Event) {
-	if e.Paid && !e.isVendorsLimit() {
-		*n++
-	}
-}
-
-// restrict changes the plan of a try that is charged per request: it turns off everything that
+// restrictPaid changes the plan of a try that is charged per request: it turns off everything that
 // would send an additional request.
-func (n *paidTries) restrict(p *tries.Plan) {
+func (s *State) restrictPaid(p *tries.Plan) {
 	p.Races = false
 	p.Duplicates = 0
 	p.MayGiveUp = false
 	p.Patience = 0
 	p.MayResend = false
 	p.Attempt.Filter = nil
-	p.Repeatable = p.Repeatable && *n+1 < maxPaidTries
+	p.Repeatable = p.Repeatable && s.left(paidTries) > 1
 	if !p.Exit.Site().Streams() {
 		p.Attempt.ResponseTimeout = cmp.Or(p.Exit.Proxy().Rotating.ResponseTimeout(), paidResponseTime)
 	}
@@ -74,29 +59,23 @@ func (n *paidTries) restrict(p *tries.Plan) {
 // afterPaidRejection handles a rejection through a proxy that charges per request. It asks for no
 // verdict, because a verdict would need control requests. The rejection therefore does not count as
 // evidence about the site.
-func afterPaidRejection(s *State, e *Event) Action {
-	s.stated.unjudged++
+func (s *State) afterPaidRejection(e *Event) Action {
+	s.tries.charge(statedTries)
 	resume := e.Now.Add(e.RetryAfter)
-	isForbiddenURL := s.blocked.extra.Has(e.Tier)
 	switch {
-	case s.paid >= maxPaidTries:
-		return Action{Step: Relay, Rule: stopPaidTries}
-	case !s.mayRepeat(e.MaxTries):
-		return Action{Step: Relay, Rule: s.whyNotRepeated()}
-	case !s.stated.hasLeft(1):
-		return Action{Step: Relay, Rule: stopStatedTries}
+	case !s.mayRepeat():
+		return stop(s.whyNotRepeated())
 	case s.sessionTier.isInHigherTier(e):
-		return s.abandon(e, stopHigherTierFailed)
-	case isForbiddenURL:
-		return Action{Step: Relay, Rule: stopForbidden}
+		return s.moveSessionDown()
+	case s.blocked.extra.Has(e.Tier):
+		return stop(stopForbidden)
 	case e.Effort == breadth.Single:
-		return Action{Step: Relay, Rule: stopBriefEffort}
+		return stop(stopBriefEffort)
 	case e.RetryAfter > 0 && resume.After(s.Deadline):
-		return Action{Step: Relay, Rule: stopPauseIsTooLong}
+		return stop(stopPauseIsTooLong)
 	}
 
-	s.blocked.responses++
-	s.failures = failures{}
+	s.noteResponse()
 	a := Action{Step: Retry, Rule: retryPaidRejection, NotBefore: resume, PassExit: e.Rotating}
 	if e.HasDearer {
 		a.next = higherTier
@@ -104,18 +83,8 @@ func afterPaidRejection(s *State, e *Event) Action {
 	return a
 }
 
-// withinPaidTries enforces maxPaidTries. It returns the action a, or an action that fails the
-// request if the last try that it may pay for has failed.
-func withinPaidTries(s *State, e *Event, a Action) Action {
-	switch {
-	case !e.Paid, e.isVendorsLimit(), !a.Step.sendsAgain():
-	case s.paid >= maxPaidTries:
-		return Action{
-			Step: Fail, Rule: stopPaidTries, Response: cmp.Or(a.Cause, failure.UpstreamFailed),
-			Cause: a.Cause, Blame: a.Blame,
-		}
-	case e.Fault.Cause == transport.Explained && !e.isVendorsRefusal():
-		a.NotBefore = s.resumeAfter(vendorPause, e.Now)
-	}
-	return a
+// mayHideVendorsLimit reports whether a paid try has got an error of the vendor that may be a limit
+// which no rule recognizes.
+func (e *Event) mayHideVendorsLimit() bool {
+	return e.Paid && e.Fault.Cause == transport.Explained && !e.isVendorsLimit() && !e.isVendorsRefusal()
 }

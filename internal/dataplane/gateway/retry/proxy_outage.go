@@ -6,7 +6,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
@@ -55,12 +54,12 @@ func (o *proxyOutage) waitCause() gatewayapi.WaitCause {
 	return gatewayapi.ForPause
 }
 
-// stoppedAtProxy reports whether the try t has failed at the proxy, without the site being
+// stoppedAtProxy reports whether the try e has failed at the proxy, without the site being
 // involved. A server error, a timeout or a reset behind the proxy does not count, because a site's
 // firewall looks like that.
-func (t *failedTry) stoppedAtProxy() bool {
-	lostProxy := t.LostProxy && t.Aborted == nil
-	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel(&t.Fault) || lostProxy)
+func (e *Event) stoppedAtProxy() bool {
+	lostProxy := e.LostProxy && e.Aborted == nil
+	return e.Kind == Failed && !e.isFinal() && (e.blame == exits.BlameProxy || refusesTunnel(&e.Fault) || lostProxy)
 }
 
 // refusesTunnel reports whether the proxy has declined to open a tunnel, without blaming the site.
@@ -73,24 +72,14 @@ func refusesTunnel(f *transport.Fault) bool {
 // refuses a destination that it has not reached before, it probably forbids that host or port. A
 // broken proxy from a list counts as temporary, because it says nothing about the list's other
 // proxies.
-func (t *failedTry) shouldHaveWorked() bool {
-	return t.JustReached || t.Listed && t.blame == exits.BlameProxy
+func (e *Event) shouldHaveWorked() bool {
+	return e.JustReached || e.Listed && e.blame == exits.BlameProxy
 }
 
 // failedAtVia reports whether the try has failed at the via proxy, through which all other proxies
 // are reached.
 func (e *Event) failedAtVia() bool {
 	return e.Fault.Cause == transport.ViaFailed && !e.wasInterrupted()
-}
-
-// afterViaFailure handles a failure of the via proxy, through which all other proxies are reached.
-// It ends the round of tries at once and blames no exit, because any other exit would fail in the
-// same way.
-func (s *State) afterViaFailure(e *Event) Action {
-	s.failures.last = failure.ViaFailed
-	a := s.giveUp(e, stopViaFailed, failure.ViaFailed)
-	a.Cause = failure.ViaFailed
-	return a
 }
 
 // noteOutage updates the state of the request's proxy outage with e, before the other rules see e.
@@ -106,8 +95,7 @@ func (s *State) noteOutage(e *Event) {
 			s.outage.state = noOutage
 		}
 	case e.Kind == Failed:
-		t := s.assess(e)
-		if e.failedAtVia() || t.stoppedAtProxy() && (t.shouldHaveWorked() || s.outage.state != noOutage) {
+		if e.failedAtVia() || e.stoppedAtProxy() && (e.shouldHaveWorked() || s.outage.state != noOutage) {
 			s.failRound()
 		}
 	default:
@@ -141,15 +129,8 @@ func (s *State) failRound() {
 // outlastsOutage reports whether the request waits out an outage of its proxies, although the other
 // rules give up after e.
 func (s *State) outlastsOutage(e *Event) bool {
-	isOverBudget := e.Kind == NoExit && e.Refusal.Code == failure.CodeBudgetExhausted
-	if s.outage.state != roundFailed || isOverBudget || e.ClientLeft || !e.Now.Before(s.Deadline) {
-		return false
-	}
-	if e.Kind == NoExit || e.failedAtVia() {
-		return true
-	}
-	t := s.assess(e)
-	return t.stoppedAtProxy()
+	mayWait := s.outage.state == roundFailed && !e.isOverBudget() && e.Now.Before(s.Deadline)
+	return mayWait && (e.Kind == NoExit || e.failedAtVia() || e.stoppedAtProxy())
 }
 
 // beginRound pauses the request before a new round of tries during a proxy outage, and forgets the
@@ -159,9 +140,10 @@ func (s *State) beginRound(e *Event) Action {
 	resume := s.resumeAfter(forProxies.After(o.rounds), e.Now)
 	o.state = roundBegun
 	o.rounds++
-	o.tries += s.failures.tries()
+	o.tries += s.tries.used(failedTries)
 
-	s.failures = failures{last: s.failures.last, wait: exits.WaitForAny, cuts: s.failures.cuts, stale: s.failures.stale}
+	s.tries.refund(failedTries)
+	s.failures = failures{last: s.failures.last, wait: exits.WaitForAny, stale: s.failures.stale}
 	s.blocked.wait = exits.WaitForAny
 	s.history.tiers = o.tiers
 	s.history.doubts.forgetSuspects()

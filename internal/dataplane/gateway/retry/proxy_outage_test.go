@@ -56,7 +56,7 @@ func TestProxyOutage_HoldsARequestThatStopsAtItsProxies(t *testing.T) {
 			page, 4, times(3, cutWhileSilent), "... retry in 250ms (nobody)",
 		},
 		"a session whose test of another exit fails too": {
-			bound(page, Session), 4, []played{offAllowList, forbiddenHost, noExit}, "... retry in 250ms",
+			boundBy(page, Session), 4, []played{offAllowList, forbiddenHost, noExit}, "... retry in 250ms",
 		},
 		"an earlier rejection is not replayed": {
 			page, 4, []played{blocked, refused, down, noExit}, "... retry in 250ms",
@@ -101,10 +101,10 @@ func TestProxyOutage_LeavesOtherFailuresToTheirRules(t *testing.T) {
 			advert, 4, []played{offAllowList, noExit}, "... fail upstream_refused",
 		},
 		"a pinned request": {
-			bound(page, Pinned), 4, []played{down}, "fail upstream_failed (proxy)",
+			boundBy(page, Pinned), 4, []played{down}, "fail upstream_failed (proxy)",
 		},
 		"a strict session": {
-			bound(page, StrictSession), 4, []played{offAllowList}, "fail upstream_refused (unclear)",
+			boundBy(page, StrictSession), 4, []played{offAllowList}, "fail upstream_refused (unclear)",
 		},
 	})
 }
@@ -148,10 +148,10 @@ func TestProxyOutage_BlamesNobodyForTheViaProxy(t *testing.T) {
 
 	checkStories(t, map[string]story{
 		"a first request waits":    {page, 1, times(2, viaDown), "retry in 250ms (nobody), retry in 500ms (nobody)"},
-		"a session keeps its exit": {bound(page, Session), 4, times(5, viaDown), "... retry in 2s (nobody)"},
+		"a session keeps its exit": {boundBy(page, Session), 4, times(5, viaDown), "... retry in 2s (nobody)"},
 		"the wait is over": {
 			page, 4, []played{viaDown, viaDown.after(time.Minute)}, "... fail upstream_failed (nobody)",
 		},
-		"a strict session fails": {bound(page, StrictSession), 4, []played{viaDown}, "fail upstream_failed (nobody)"},
+		"a strict session fails": {boundBy(page, StrictSession), 4, []played{viaDown}, "fail upstream_failed (nobody)"},
 	})
 }

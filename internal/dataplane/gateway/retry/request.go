@@ -13,6 +13,10 @@ type Request struct {
 	// Repeat says whether the request may be sent again after the current try. It can differ
 	// between tries.
 	Repeat Repeat
+	// MaxTries is the maxTries of the current try's Site, so it can differ between tries too.
+	MaxTries int
+	// StatesMaxTries says that the user has set that maxTries explicitly.
+	StatesMaxTries bool
 	// Page describes the requested page, and is zero unless the request is inspected. If
 	// Page.BestEffort is set, the client gets the first complete response, and failed tries are
 	// handled like those of a tunnel.

@@ -20,31 +20,31 @@ const (
 // open another connection through that exit before the exit counts as having failed.
 func (s *State) hasRepeatsLeft(limit int) bool {
 	keepsExit := s.inSession() || s.Binding == Login
-	return keepsExit && s.failures.ordinary+s.failures.repeats < limit
+	return keepsExit && s.tries.used(randomFailures|repeatedConnections) < limit
 }
 
-// repeatsConnection reports whether the failed try t is repeated through the same exit. That is
+// repeatsConnection reports whether the failed try e is repeated through the same exit. That is
 // preferred because moving to another exit can end a login, and costs money if it leads to a higher
 // tier, while a refused connection has sent nothing to the site.
-func (s *State) repeatsConnection(t *failedTry) bool {
+func (s *State) repeatsConnection(e *Event) bool {
 	limit := maxRepeats
-	if t.OutsideSession || t.Effort != breadth.Full {
+	if e.OutsideSession || e.Effort != breadth.Full {
 		limit = maxBriefRepeats
 	}
 
 	// An HTTP proxy receives a plain request before it connects to the site, so even a refused
 	// connection counts as sent. Such a request is still repeated if that is safe.
-	isSafePlain := !s.inspected() && t.repeatable
+	isSafePlain := !s.inspected() && e.repeatable
 	switch {
-	case !s.hasRepeatsLeft(limit), t.wasInterrupted():
+	case !s.hasRepeatsLeft(limit), e.wasInterrupted():
 		return false
-	case t.sent && !isSafePlain:
+	case e.sent && !isSafePlain:
 		return false
-	case s.failures.deadline.Sub(t.Now) < s.DialTimeout:
+	case s.failures.deadline.Sub(e.Now) < s.DialTimeout:
 		// The remaining time is kept for a try through another exit.
 		return false
 	}
-	return mayPassByItself(&t.Fault)
+	return mayPassByItself(&e.Fault)
 }
 
 // mayPassByItself reports whether the fault f is likely to be temporary, so that the next
@@ -65,17 +65,9 @@ func mayPassByItself(f *transport.Fault) bool {
 	}
 }
 
-func (s *State) repeatConnection(t *failedTry) Action {
-	f := &s.failures
-	f.repeats++
-	f.last = t.cause
-	f.wait = exits.WaitForAny
-	return Action{Step: Retry, Rule: retrySameExit, Cause: t.cause, Blame: exits.BlameChance}
-}
-
 // showsBrokenProxy reports whether the proxy would fail in the same way for any host. Some proxies
 // close the connection for a host that they forbid or cannot reach.
-func (t *failedTry) showsBrokenProxy() bool {
-	isAboutHost := t.Fault.Cause == transport.Closed && t.Fault.Progress >= transport.Connected
-	return t.blame == exits.BlameProxy && !isAboutHost
+func (e *Event) showsBrokenProxy() bool {
+	isAboutHost := e.Fault.Cause == transport.Closed && e.Fault.Progress >= transport.Connected
+	return e.blame == exits.BlameProxy && !isAboutHost
 }

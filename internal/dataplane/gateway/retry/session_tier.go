@@ -3,6 +3,7 @@ package retry
 import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
 
 // sessionTier tracks whether a request has moved its session to another tier of proxies. If there
@@ -51,9 +52,11 @@ func (t *sessionTier) isInHigherTier(e *Event) bool {
 	return *t == sessionMovedUp && (e.Tier > 0 || e.Kind == NoExit)
 }
 
-// moveDown returns the action for one more try, which binds the session to a lower tier of proxies
-// again.
-func (t *sessionTier) moveDown() Action {
-	*t = sessionReturned
+// moveSessionDown returns the action for one more try, which binds the session to a lower tier of
+// proxies again.
+func (s *State) moveSessionDown() Action {
+	s.sessionTier = sessionReturned
+	s.forgetFailures()
+	s.blocked.wait = exits.NoWait
 	return Action{Step: Retry, Rule: retrySessionMovesDown, next: lowerTier}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestSessionTier_ANewSessionPaysMoreOnlyIfItsNetworkMayBeBlocked(t *testing.T) {
-	session := bound(page, Session)
+	session := boundBy(page, Session)
 	movedUp := times(2, blocked, newSession(unknown))
 	checkStories(t, map[string]story{
 		"a stated end is a limit": {
@@ -18,7 +18,7 @@ func TestSessionTier_ANewSessionPaysMoreOnlyIfItsNetworkMayBeBlocked(t *testing.
 			session, 2, times(2, serverError, newSession(unknown)), "... verdict, replay",
 		},
 		"many sites refuse robots.txt to everybody": {
-			bound(robots, Session), 2, times(2, blocked, newSession(unknown)), "... verdict, replay",
+			boundBy(robots, Session), 2, times(2, blocked, newSession(unknown)), "... verdict, replay",
 		},
 		"the group may still work": {
 			session, 2, times(2, blocked, newSession(unknown).with(func(e *played) { e.Unpromising = false })),

@@ -14,17 +14,19 @@ import (
 // State is everything that the retry rules remember about a request and its earlier tries.
 type State struct {
 	Request
+	tries       tryList
 	history     history
 	phase       phase
 	failures    failures
 	blocked     blockedTries
-	stated      statedTries
-	paid        paidTries
 	brief       briefEffort
 	sessionTier sessionTier
 	probeWait   probeWait
 	outage      proxyOutage
-	errorPages  errorPages
+	// firstErrorPage is when the first of the errorPages arrived.
+	firstErrorPage time.Time
+	// unexplained is a copy of exits.Assessment.Unexplained.
+	unexplained int
 	// kept says that a response that was held back from the client is in memory, and can still be
 	// delivered.
 	kept bool
@@ -56,17 +58,8 @@ const (
 
 func (p phase) isLast() bool { return p >= lastTry }
 
-// failures tracks the tries of a request that have failed since its last response.
+// failures says what the tries that have failed since a request's last response mean for its next.
 type failures struct {
-	// exits counts the exits that have failed the request.
-	exits int
-	// unserved counts the IDs of a rotating proxy for which the vendor had no exit.
-	unserved int
-	// cuts counts the tries that the gateway itself has ended.
-	cuts int
-	// unroutable counts the exits that have no route to the site. They are not included in the
-	// field exits.
-	unroutable int
 	// last is the error that the client gets if the request is given up after these failures.
 	last *message.Failure
 	// wait says whether the next try waits for an exit despite these failures.
@@ -77,12 +70,6 @@ type failures struct {
 	// again says that the exits that have already failed get the request again at once if there is
 	// no other exit.
 	again bool
-	// ordinary counts the failures that were considered random. They are not included in the field
-	// exits.
-	ordinary int
-	// repeats counts the failures, other than random ones, after which the request has kept its
-	// exit. They are not included in the field exits.
-	repeats int
 	// stale says that an idle connection has turned out to be closed, so that the next try opens a
 	// new connection.
 	stale bool
@@ -94,46 +81,26 @@ type failures struct {
 	tunnelTestFor *message.Failure
 }
 
-func (f *failures) counted() int { return f.exits + f.unserved + f.unroutable }
+func (s *State) forgetFailures() {
+	s.failures = failures{}
+	s.tries.refund(failedTries | cutTries)
+}
 
-// tries counts all failed tries that the gateway has not ended itself.
-func (f *failures) tries() int { return f.counted() + f.ordinary + f.repeats }
+// noteResponse records that a rejection is held back from the client. The site has responded, so the
+// earlier failures to reach it no longer count.
+func (s *State) noteResponse() {
+	s.blocked.responded = true
+	s.forgetFailures()
+}
 
-// mayCutAgain reports whether the request would still be retried if the gateway aborted one more of
-// its tries.
-func (f *failures) mayCutAgain() bool { return f.cuts+1 < maxFailedExits }
-
-// blockedTries tracks the tries of a request that have reached the site.
+// blockedTries says what the tries of a request that have reached the site mean for its next.
 type blockedTries struct {
-	// spent counts the tries that count against the Site's maxTries.
-	spent int
-	// free counts the rejections for which the exit or the login is, or may turn out to be, the
-	// cause. Up to maxFree of them do not count against the Site's maxTries, if they come before
-	// the request's deadline.
-	free int
-	// responses counts all tries that have got a response.
-	responses int
-	// unanswered counts the tries without a response that were considered random failures.
-	unanswered int
-	// broken counts the tries with an incomplete body that were considered random failures.
-	broken int
-	// early counts the tries in spent that were made before the site had ever worked.
-	early int
-	// explored counts the tries after which the request has gone on to an exit that the site had
-	// not seen.
-	explored int
-	// forbidden counts the request's verdicts of the kind blocks.Forbidden.
-	forbidden int
-	// byChance counts the rejections that were retried as random ones, after the verdict
-	// blocks.Occasional.
-	byChance int
+	// responded says that a try has got a response.
+	responded bool
 	// sign says in which way the site has last rejected the request.
 	sign site.Sign
 	// retryAfter is the wait that the site has asked for in its last rejection.
 	retryAfter time.Duration
-	// inTier counts the rejections for which the URL may be to blame, since such rejections last
-	// moved the request to a higher tier.
-	inTier int
 	// extra is the set of tiers above the tier in which the URL was found to be forbidden. The URL
 	// gets only one try in those tiers, because they cost more.
 	extra policy.Tiers
@@ -142,12 +109,6 @@ type blockedTries struct {
 	leftWorkingGroup bool
 	// wait says whether the next try waits for an exit.
 	wait exits.Wait
-}
-
-// spend counts a try against maxTries, and reports whether another try may follow.
-func (b *blockedTries) spend(maxTries int) bool {
-	b.spent++
-	return b.spent < maxTries
 }
 
 // NewState returns the state before the first try.
@@ -182,7 +143,7 @@ func (s *State) Need() exits.Need {
 	need := exits.Need{
 		Wait:       exits.WaitForAny,
 		TunnelTest: s.testsTunnel(),
-		Responded:  s.blocked.responses > 0,
+		Responded:  s.blocked.responded,
 		LastResort: s.phase == lastResort,
 	}
 	s.history.fill(&need)
@@ -221,7 +182,7 @@ func (s *State) needBeside(tier policy.Tier, losses []tries.Loss) exits.Need {
 // attempt returns the limits for the try that begins now, as a transport.Attempt without a route.
 // The total time for all tries counts from the start of the first try that fails.
 func (s *State) attempt(now time.Time) transport.Attempt {
-	f, first := &s.failures, s.failures.counted()+s.failures.repeats == 0
+	f, first := &s.failures, s.tries.used(failedTries&^randomFailures) == 0
 	if first {
 		f.deadline = now.Add(connectTimeouts * s.DialTimeout)
 	}
@@ -235,22 +196,22 @@ func (s *State) attempt(now time.Time) transport.Attempt {
 
 // checksSilence reports whether the gateway checks the exit when a try gets no response for a long
 // time. That is only worthwhile if the request could be sent again.
-func (s *State) checksSilence(maxTries int) bool {
-	return s.inspected() && s.mayRepeat(maxTries) && !s.slow
+func (s *State) checksSilence() bool {
+	return s.inspected() && s.mayRepeat() && !s.slow
 }
 
 // mayAskPeer reports whether a plain request may try a second exit after a proxy's error page. The
 // client gets the next error page as it is.
-func (s *State) mayAskPeer() bool { return s.Binding == Unbound && s.failures.exits == 0 }
+func (s *State) mayAskPeer() bool { return s.Binding == Unbound && s.tries.used(failedExits) == 0 }
 
 // mayResend reports whether the request may be sent again if it gets no whole response.
-func (s *State) mayResend(maxTries int) bool {
-	return s.Repeat == Always && !s.phase.isLast() && maxTries > 1
+func (s *State) mayResend() bool {
+	return s.Repeat == Always && !s.phase.isLast() && s.MaxTries > 1
 }
 
 // mayRepeat reports whether a rejection may be held back from the client, so that the request can
 // be sent again.
-func (s *State) mayRepeat(maxTries int) bool { return s.mayResend(maxTries) && !s.BestEffort }
+func (s *State) mayRepeat() bool { return s.mayResend() && !s.BestEffort }
 
 // whyNotRepeated returns the rule for passing a rejection on to the client because mayRepeat is
 // false.

@@ -12,7 +12,7 @@ import (
 // exit has been shown to have caused.
 func (e played) stated(unexplained int) played {
 	return e.with(func(e *played) {
-		e.StatesMaxTries = true
+		e.statesMaxTries = true
 		e.Unexplained = unexplained
 	})
 }

@@ -34,6 +34,8 @@ type played struct {
 	// oftenFails says that such proxies often fail by chance, so that the loop asks whether this
 	// failure may be one of those.
 	oftenFails bool
+	// statesMaxTries says that the Site of the try states its maxTries.
+	statesMaxTries bool
 }
 
 func (e played) with(change func(*played)) played {
@@ -129,10 +131,11 @@ type turn struct {
 func playTurns(r Request, maxTries int, events []played) (turns []turn) {
 	r.Deadline = cmp.Or(r.Deadline, start.Add(time.Minute))
 	r.DialTimeout = dialTimeout
+	r.MaxTries = maxTries
 	s := NewState(r)
 	for _, e := range events {
 		s.attempt(start)
-		e.MaxTries = maxTries
+		s.StatesMaxTries = s.StatesMaxTries || e.statesMaxTries
 		e.Now = policy.Later(e.Now, start)
 		if e.Kind == Failed {
 			step := quality.Connecting
@@ -140,7 +143,7 @@ func playTurns(r Request, maxTries int, events []played) (turns []turn) {
 				step = quality.Waiting
 			}
 			e.Setback.Ordinary = e.Setback.Ordinary ||
-				e.oftenFails && mayBeChance(&e.Event) && s.mayBlameChance(step, e.Fault.Progress, maxTries)
+				e.oftenFails && mayBeChance(&e.Event) && s.mayBlameChance(step, e.Fault.Progress)
 			readAsDeadLink(&e.Event, s.inspected())
 		}
 
@@ -238,9 +241,9 @@ var (
 	page   = Request{Mode: InspectedInTunnel, Repeat: Always}
 	order  = Request{Mode: InspectedInTunnel}
 	// advert is a resource of another site on a browser's page.
-	advert = Request{Mode: InspectedInTunnel, Repeat: Always, Page: exits.Page{BestEffort: true}}
-	robots = Request{Mode: InspectedInTunnel, Repeat: Always, Page: exits.Page{Path: "/robots.txt"}}
-	bound  = func(r Request, b Binding) Request { r.Binding = b; return r }
+	advert  = Request{Mode: InspectedInTunnel, Repeat: Always, Page: exits.Page{BestEffort: true}}
+	robots  = Request{Mode: InspectedInTunnel, Repeat: Always, Page: exits.Page{Path: "/robots.txt"}}
+	boundBy = func(r Request, b Binding) Request { r.Binding = b; return r }
 
 	opened, normal, blocked = played{Event: Event{Kind: Opened}}, played{Event: Event{Kind: Normal}}, played{
 		Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Refused}},

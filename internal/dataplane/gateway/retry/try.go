@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
@@ -22,6 +23,9 @@ func (r *run) try(ctx context.Context) Event {
 	if refusal != nil {
 		return r.refused(ctx, refusal)
 	}
+
+	r.state.MaxTries = cmp.Or(r.req.MaxTries, t.Site().MaxTries())
+	r.state.StatesMaxTries = t.Site().StatesMaxTries()
 	if r.prepareQuery(t) != nil {
 		r.adopt(&tries.RoundTrip{Exit: t, Fault: &transport.Fault{Cause: transport.BadRequestBody}})
 		return r.failed(ctx)
@@ -29,7 +33,7 @@ func (r *run) try(ctx context.Context) Event {
 
 	plan := r.plan(t)
 	if exits.FeeOf(t).Applies() {
-		r.state.paid.restrict(&plan)
+		r.state.restrictPaid(&plan)
 	}
 
 	began := r.o.Clock.Now()
@@ -41,7 +45,7 @@ func (r *run) try(ctx context.Context) Event {
 	}
 
 	if result.Trip.Attempt.HiddenSend {
-		r.state.stated.unjudged++
+		r.state.tries.add(try{class: gatewayapi.Open, charged: statedTries})
 	}
 
 	r.countOthers(&result)
@@ -91,18 +95,17 @@ func (r *run) adopt(t *tries.RoundTrip) {
 
 // plan says how the request is sent through t.
 func (r *run) plan(t *exits.Try) tries.Plan {
-	s, maxTries := &r.state, r.maxTries(t)
+	s := &r.state
 	p := tries.Plan{
 		Request: r.req.Request, Principal: r.req.From.Principal, Reason: r.reason,
 		Arrived: r.req.Record.Arrived, Exits: r, Exit: t,
-		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), Repeatable: s.mayResend(maxTries),
+		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), Repeatable: s.mayResend(),
 	}
-	if s.checksSilence(maxTries) {
+	if s.checksSilence() {
 		p.Patience = r.o.Patience
 	}
 
-	hasTwoTriesLeft := !t.Site().StatesMaxTries() || s.stated.used()+2 <= maxTries
-	p.MayResend = s.Repeat == Always && s.Binding != Pinned && hasTwoTriesLeft
+	p.MayResend = s.Repeat == Always && s.Binding != Pinned && s.left(statedTries) >= 2
 	p.Attempt.Filter = r.req
 	p.Attempt.Persistence = s.persistence(t.Effort)
 	if s.testsTunnel() {
@@ -118,18 +121,16 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	p.Races = true
 	p.Holds = r.req.Continues == nil
 	if p.Inspected && p.Repeatable {
-		r.planSecondTries(&p, maxTries, t.Site().StatesMaxTries())
+		r.planSecondTries(&p)
 	}
 	return p
 }
 
 // planSecondTries sets in p what happens if a repeatable request gets no response for a long time:
 // whether parallel second tries start, and whether the try may be aborted.
-func (r *run) planSecondTries(p *tries.Plan, maxTries int, isStated bool) {
-	further := maxTries - 1
-	if isStated {
-		further -= r.state.stated.used()
-	}
+func (r *run) planSecondTries(p *tries.Plan) {
+	s := &r.state
+	further := min(s.MaxTries, s.left(statedTries)) - 1
 	p.Overlap = r.req.Overlap()
 	if p.Overlap.Allowed() {
 		p.Duplicates = further
@@ -137,12 +138,9 @@ func (r *run) planSecondTries(p *tries.Plan, maxTries int, isStated bool) {
 
 	// If the user has set maxTries explicitly, the parallel second tries may use up all tries, so
 	// that none is left to send the request again.
-	hasTryLeft := !isStated || further > p.Duplicates
-	p.MayGiveUp = p.Overlap != ownership.Never && r.state.failures.mayCutAgain() && hasTryLeft
-	p.WasCut = r.state.failures.cuts > 0
+	hasTryLeft := !s.StatesMaxTries || further > p.Duplicates
+	p.MayGiveUp = p.Overlap != ownership.Never && s.left(cutTries) > 1 && hasTryLeft
+	p.WasCut = s.tries.used(cutTries) > 0
 }
-
-// maxTries returns the value of maxTries that applies to the request while it uses the exit of t.
-func (r *run) maxTries(t *exits.Try) int { return cmp.Or(r.req.MaxTries, t.Site().MaxTries()) }
 
 func (r *run) clientLeft(ctx context.Context) bool { return ctx.Err() != nil || r.req.Client.Left() }

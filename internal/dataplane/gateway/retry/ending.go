@@ -1,0 +1,85 @@
+package retry
+
+import (
+	"cmp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// stop returns the action with which a rule gives a request up. Only the function end carries that
+// out.
+func stop(rule Rule) Action { return Action{Step: giveUp, Rule: rule} }
+
+// end is the only function that ends a request. a is what the rules want after e. If they give up,
+// the request may still get a reprieve. If they go on, a bound that the user has stated may still end
+// it. The client gets the site's latest response that is at hand, and otherwise an error.
+func (s *State) end(e *Event, a Action) Action {
+	response := s.errorAfter(e)
+	if a.Step == giveUp {
+		s.failures.tunnelTestFor = nil
+		a = s.reprieve(e, a)
+	}
+
+	switch {
+	case !a.Step.sendsAgain():
+	case s.inspected() && s.left(statedTries) <= 0:
+		a = stop(stopStatedTries)
+	case e.Paid && s.left(paidTries) <= 0:
+		a = stop(stopPaidTries)
+		s.kept = false
+	case s.inspected() && s.left(statedTries) == 1 && s.phase == owingResponse:
+		// No try would be left for a last resort, so the client gets whatever the next try brings.
+		s.phase = lastTry
+	}
+
+	switch {
+	case a.Step != giveUp:
+		return a
+	case e.hasResponse():
+		return Action{Step: Relay, Rule: a.Rule}
+	case e.ClientLeft:
+		a.Rule = stopClientLeft
+	}
+	if s.canReplay(e) {
+		return Action{Step: Replay, Rule: a.Rule}
+	}
+	return Action{Step: Fail, Rule: a.Rule, Response: response}
+}
+
+// reprieve returns the further try that a request gets although the rules have given it up with the
+// action a. It returns a if there is none.
+func (s *State) reprieve(e *Event, a Action) Action {
+	switch {
+	case e.ClientLeft, e.hasResponse():
+	case s.outlastsOutage(e):
+		return s.beginRound(e)
+	case s.sessionTier.isInHigherTier(e) && e.Fault.Progress != transport.Answered:
+		return s.moveSessionDown()
+	case s.phase == owingResponse:
+		s.phase = lastResort
+		s.forgetFailures()
+		s.blocked.wait = exits.NoWait
+		return Action{Step: LastResort, Rule: retryLastResort, next: allExits}
+	case s.outlastsProbes(e) && !s.canReplay(e):
+		s.probeWait.applies = false
+		s.failures.wait = exits.WaitForAny
+		s.blocked.wait = exits.WaitForAny
+		return Action{Step: Retry, Rule: retryDuringProbes, next: sameExits, NotBefore: e.Now.Add(probePause)}
+	}
+	return a
+}
+
+// canReplay reports whether the client can get a response that was held back from it.
+func (s *State) canReplay(e *Event) bool { return s.kept && e.Fault.Progress != transport.Answered }
+
+// errorAfter returns the error that best explains a request which ends after e without a response.
+func (s *State) errorAfter(e *Event) *message.Failure {
+	if e.isOverBudget() {
+		// The exhausted Budget may be why the last try was aborted.
+		return cmp.Or(s.failures.tunnelTestFor, e.Refusal)
+	}
+	return cmp.Or(s.failures.tunnelTestFor, e.cause, s.failures.last, e.Refusal, failure.NothingFree)
+}
