@@ -136,24 +136,49 @@ const (
 	retryLastResort Rule = "Retry/last-resort"
 )
 
-// These rules end a request.
+// The result is final.
 const (
 	// The response is passed on as it is, because no retry could improve it, or because the request
 	// is pinned.
 	stopNoRetryNeeded Rule = "Stop/response-is-final"
-	// The request has used up its tries, including any extra ones.
-	stopNoTriesLeft Rule = "Stop/no-tries-left"
+	// The rule that gave the last try its verdict allows no further try.
+	stopFinalVerdict Rule = "Stop/verdict-is-final"
+	// An earlier rule has made this try the last, so the client gets its result.
+	stopLastTry Rule = "Stop/was-last-try"
+	// The request is for a third party's resource on a browser's page, whose rejection is not
+	// retried.
+	stopThirdParty Rule = "Stop/third-party-resource"
+	// The site has caused the failure, as with a malformed response, so any exit would fail too.
+	stopSiteFault Rule = "Stop/site-is-at-fault"
+)
+
+// Another try would be unsafe for the request, or for its session or login.
+const (
+	// The site may have received the request, and it is not safe to send twice, like most POSTs.
+	stopNotRepeatable Rule = "Stop/not-repeatable"
+	// Only another exit could help, but this failure is no reason to move a session or a login.
+	stopKeepsExit Rule = "Stop/keeps-its-exit"
+)
+
+// The request has reached a bound that the user has stated, or that protects the user's money.
+const (
 	// The request has reached the site as often as the Site's stated `maxTries` allows.
 	stopStatedTries Rule = "Stop/stated-max-tries"
+	// The request has had both of the tries that it may pay for at a price per request.
+	stopPaidTries Rule = "Stop/no-paid-tries-left"
+	// The request is pinned to one proxy, and is sent once.
+	stopPinned Rule = "Stop/pinned"
+	// The session is strict, so it cannot leave an exit that is refused or broken.
+	stopStrictSession Rule = "Stop/strict-session"
+)
+
+// The request has no tries left.
+const (
+	// The request has used up its tries, including any extra ones.
+	stopNoTriesLeft Rule = "Stop/no-tries-left"
 	// The request has used up its tries. Rejections that its exits may have caused now count too,
 	// because its wait is over or there were too many.
 	stopNoFreeTries Rule = "Stop/no-free-tries-left"
-	// The pause before the next try would end after the request's wait.
-	stopPauseIsTooLong Rule = "Stop/pause-exceeds-wait"
-	// The request's wait has ended before the verdict on its last try.
-	stopNoVerdict Rule = "Stop/no-verdict-in-time"
-	// The rule that gave the last try its verdict allows no further try.
-	stopFinalVerdict Rule = "Stop/verdict-is-final"
 	// The URL was found forbidden twice, or has had its one try in a higher tier. For a request
 	// with a login, once is enough.
 	stopForbidden Rule = "Stop/url-is-forbidden"
@@ -162,40 +187,43 @@ const (
 	stopDeadHost Rule = "Stop/host-seems-dead"
 	// The host belongs to a broad crawl and has served no page, so it gets only a few quick tries.
 	stopBriefEffort Rule = "Stop/quick-tries-are-over"
-	// The site may have received the request, and it is not safe to send twice, like most POSTs.
-	stopNotRepeatable Rule = "Stop/not-repeatable"
-	// An earlier rule has made this try the last, so the client gets its result.
-	stopLastTry Rule = "Stop/was-last-try"
-	// The request is for a third party's resource on a browser's page, whose rejection is not
-	// retried.
-	stopThirdParty Rule = "Stop/third-party-resource"
-	// The request is pinned to one proxy, and is sent once.
-	stopPinned Rule = "Stop/pinned"
-	// The session is strict, so it cannot leave an exit that is refused or broken.
-	stopStrictSession Rule = "Stop/strict-session"
-	// Only another exit could help, but this failure is no reason to move a session or a login.
-	stopKeepsExit Rule = "Stop/keeps-its-exit"
 	// The session has moved to a higher tier, which has not served it either.
 	stopHigherTierFailed Rule = "Stop/higher-tier-did-not-help"
-	// The request has had both of the tries that it may pay for at a price per request.
-	stopPaidTries Rule = "Stop/no-paid-tries-left"
 	// As many exits have failed in a row as one request may try.
 	stopFailedExits Rule = "Stop/too-many-exits-failed"
-	// The failed connections have used up their time, which is twice the dial timeout.
-	stopConnectTime Rule = "Stop/no-time-to-connect"
 	// The gateway has cut as many tries of the request as it may.
 	stopCutTooOften Rule = "Stop/cut-too-often"
-	// The site has caused the failure, as with a malformed response, so any exit would fail too.
-	stopSiteFault Rule = "Stop/site-is-at-fault"
-	// The `--via` proxy has failed, and every exit is reached through it.
-	stopViaFailed Rule = "Stop/via-proxy-failed"
+)
+
+// The request has no time left.
+const (
+	// The pause before the next try would end after the request's wait.
+	stopPauseIsTooLong Rule = "Stop/pause-exceeds-wait"
+	// The request's wait has ended before the verdict on its last try.
+	stopNoVerdict Rule = "Stop/no-verdict-in-time"
+	// The failed connections have used up their time, which is twice the dial timeout.
+	stopConnectTime Rule = "Stop/no-time-to-connect"
+	// The try was not sent, for example because its place in a paced queue did not come in time.
+	stopNotSent Rule = "Stop/try-was-not-sent"
+)
+
+// The request has no exit.
+const (
 	// No exit that the request may use was available within its wait. After some failures and
 	// rejections, a request does not wait, and takes only another exit that is free at once.
 	stopNoExit Rule = "Stop/no-exit"
+	// The `--via` proxy has failed, and every exit is reached through it.
+	stopViaFailed Rule = "Stop/via-proxy-failed"
+)
+
+// A Budget ends the request.
+const (
 	// A Budget is spent.
 	stopBudget Rule = "Stop/budget-is-spent"
-	// The try was not sent, for example because its place in a paced queue did not come in time.
-	stopNotSent Rule = "Stop/try-was-not-sent"
+)
+
+// The client ends the request.
+const (
 	// The client has left.
 	stopClientLeft Rule = "Stop/client-left"
 	// The gateway has ended the client's request, for example because its body was malformed or late.
