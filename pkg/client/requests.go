@@ -136,6 +136,18 @@ type RecentTry struct {
 	// Kind is second for a try that was started beside a silent or slow try, and resumed for a try that
 	// asked for the rest of a body. It is empty for an ordinary try. Later releases may add values.
 	Kind string `json:"kind,omitempty"`
+	// Class says whose result the try was, as far as the gateway knew then: not_sent, exit, url, or open
+	// if the exit, the URL or chance may be the cause. Later releases may add values. A gateway of release
+	// 0.10.0 sends neither this field nor those below.
+	Class string `json:"class,omitempty"`
+	// Time is when the try began, on the server's clock.
+	Time time.Time `json:"time,omitzero"`
+	// DurationMillis is how long the try has taken to get its response or to fail.
+	DurationMillis int64 `json:"durationMillis,omitempty"`
+	// WaitMillis is for how long no try was under way before this one.
+	WaitMillis int64 `json:"waitMillis,omitempty"`
+	// RetryAfterMillis is the wait that the site has stated, in Retry-After or as the reset of a quota.
+	RetryAfterMillis int64 `json:"retryAfterMillis,omitempty"`
 }
 
 // Requests returns the recent requests of all gateways. Requests of other principals are included

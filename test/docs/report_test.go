@@ -66,7 +66,7 @@ func TestTheCommandForAReportKeepsOnlyStatusesTriesAndTheNamesOfRules(t *testing
 
 	kept := regexp.MustCompile(`<\w*>`).FindAllString(string(report), -1)
 	slices.Sort(kept)
-	const want = "<Error> <ExitRule> <Kind> <NextRules> <Reason> <Result> <StopRule> <Verdict> <VerdictRule>"
+	const want = "<Class> <Error> <ExitRule> <Kind> <NextRules> <Reason> <Result> <StopRule> <Verdict> <VerdictRule>"
 	if got := strings.Join(slices.Compact(kept), " "); got != want {
 		t.Errorf("the report keeps %s, want %s", got, want)
 	}

@@ -169,6 +169,16 @@ type RecentTry struct {
 	// Kind says why the try was started, if it is a parallel or a resumed try. It is empty for an
 	// ordinary try.
 	Kind TryKind `json:"kind,omitzero"`
+	// Class is empty if the gateway is of release 0.10.0, which also lacks the fields below.
+	Class TryClass `json:"class,omitzero"`
+	// Began is how long after the request's arrival the try began.
+	Began Millis `json:"began,omitzero"`
+	// Took is how long the try has taken to get its response or to fail.
+	Took Millis `json:"took,omitzero"`
+	// Waited is for how long the request had no running try before this one.
+	Waited Millis `json:"waited,omitzero"`
+	// RetryAfter is how long the site has asked the client to wait.
+	RetryAfter Millis `json:"retryAfter,omitzero"`
 }
 
 // TryClass says whose result a try is, as far as the gateway knew when it decided what follows.

@@ -65,6 +65,12 @@ type tryView struct {
 	VerdictRule string `json:"verdictRule,omitzero"`
 	NextRules   string `json:"nextRules,omitzero"`
 	Kind        string `json:"kind,omitzero"`
+
+	Class            string `json:"class,omitzero"`
+	Time             string `json:"time,omitzero"`
+	DurationMillis   int64  `json:"durationMillis,omitzero"`
+	WaitMillis       int64  `json:"waitMillis,omitzero"`
+	RetryAfterMillis int64  `json:"retryAfterMillis,omitzero"`
 }
 
 func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView {
@@ -86,8 +92,9 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 		v.Moved = string(usage.KnownMoveCause(r.Moved))
 	}
 
+	arrived := ended.Add(-max(r.Took.Duration(), 0))
 	for i := range tries {
-		v.Tries = append(v.Tries, viewOfTry(&tries[i]))
+		v.Tries = append(v.Tries, viewOfTry(&tries[i], arrived))
 	}
 
 	own := lastOf(r.Own, gatewayapi.MaxOwnRequests)
@@ -101,14 +108,20 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 	return v
 }
 
-func viewOfTry(t *gatewayapi.RecentTry) tryView {
-	return tryView{
+func viewOfTry(t *gatewayapi.RecentTry, arrived time.Time) tryView {
+	v := tryView{
 		Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes),
 		Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
 		endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
 		VerdictRule: clipped(t.VerdictRule, maxWordBytes), Kind: clipped(string(t.Kind), maxWordBytes),
 		NextRules: clipped(t.NextRules, gatewayapi.MaxNextRules*maxWordBytes),
+		Class:     clipped(string(t.Class), maxWordBytes), DurationMillis: max(int64(t.Took), 0),
+		WaitMillis: max(int64(t.Waited), 0), RetryAfterMillis: max(int64(t.RetryAfter), 0),
 	}
+	if t.Class != "" { // an older gateway sends no times
+		v.Time = timestamp(arrived.Add(max(t.Began.Duration(), 0)))
+	}
+	return v
 }
 
 func viewOfEnding(e gatewayapi.Ending) endingView {

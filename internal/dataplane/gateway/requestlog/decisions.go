@@ -52,6 +52,9 @@ func (r *Record) SetVerdict(found *blocks.Diagnosis) {
 	d.verdictRule = found.Rule
 }
 
+// SetClass notes the class of the last try, which must exist.
+func (r *Record) SetClass(c gatewayapi.TryClass) { r.tries[len(r.tries)-1].Class = c }
+
 // AddNextRule notes a rule that has decided what follows the last try. There are several if the
 // request finds no exit at first. It does nothing before the first try, or if the rule was noted
 // for that try already.

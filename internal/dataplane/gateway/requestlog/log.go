@@ -141,8 +141,10 @@ func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentReque
 
 	for _, t := range e.tries {
 		described := gatewayapi.RecentTry{
-			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier,
-			Ending: t.Ending, Kind: t.kind,
+			Proxy: t.Proxy.Name, Group: t.Proxy.Group, Exit: t.Exit, Tier: t.Proxy.Tier,
+			Ending: t.Ending, Kind: t.Kind, Class: t.Class,
+			Began: gatewayapi.MillisOf(t.Began.Sub(e.arrived)), Took: gatewayapi.MillisOf(t.Took),
+			Waited: gatewayapi.MillisOf(t.waited), RetryAfter: gatewayapi.MillisOf(t.RetryAfter),
 		}
 		if t.decisions != nil {
 			t.decisions.describe(&described)

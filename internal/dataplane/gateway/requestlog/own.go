@@ -79,7 +79,7 @@ func (s *Series) Add(reason Reason, proxy string, e gatewayapi.Ending) {
 // AddTries notes each try of own, which is the record of a request that the gateway has made.
 func (s *Series) AddTries(reason Reason, own *Record) {
 	for _, t := range own.tries {
-		s.Add(reason, t.proxy.Name, t.Ending)
+		s.Add(reason, t.Proxy.Name, t.Ending)
 	}
 }
 

@@ -21,7 +21,7 @@ func begin() *requestlog.Record {
 
 // addCheckedTry adds a rejected try that has caused that many control requests.
 func addCheckedTry(r *requestlog.Record, controls int) {
-	r.AddTry(&gatewayapi.Proxy{}, "", "", banned)
+	r.AddTry(requestlog.Try{Proxy: &gatewayapi.Proxy{}, Ending: banned})
 	series := &requestlog.Series{}
 	for range controls {
 		series.Add(requestlog.ExplainRejection, "ns/a", served)
@@ -57,7 +57,7 @@ func TestTheDecisionsAboutAResumedTryStayWithThatTry(t *testing.T) {
 	rest.SetStopRule("Stop/no-tries-left")
 
 	r := begin()
-	r.AddTry(&gatewayapi.Proxy{}, "", "", served)
+	r.AddTry(requestlog.Try{Proxy: &gatewayapi.Proxy{}, Ending: served})
 	r.AddResumed(rest)
 
 	got := listed(r)

@@ -36,16 +36,32 @@ type Record struct {
 	LastTry time.Duration
 	// waited adds up the times during which the request had no running try.
 	waited time.Duration
+	// lastWait is the part of waited that came just before the last try.
+	lastWait time.Duration
 	// waitingSince is when the current wait began. It is zero during a try.
 	waitingSince time.Time
 }
 
-// try is the record of a try that has failed or got a response.
-type try struct {
-	proxy *gatewayapi.Proxy
-	exit  string
+// Try describes a try that has failed or got a response.
+type Try struct {
+	// Proxy must not be changed afterwards.
+	Proxy *gatewayapi.Proxy
+	// Exit is empty unless the proxy rotates.
+	Exit string
 	gatewayapi.Ending
-	kind gatewayapi.TryKind
+	Kind  gatewayapi.TryKind
+	Class gatewayapi.TryClass
+	Began time.Time
+	Took  time.Duration
+	// RetryAfter is how long the site has asked the client to wait.
+	RetryAfter time.Duration
+}
+
+// try is the record of a Try.
+type try struct {
+	Try
+	// waited is for how long the request had no running try before this one.
+	waited time.Duration
 	// decisions is nil for a try that got a page.
 	decisions *decisions
 }
@@ -117,7 +133,8 @@ func (r *Record) Begin(method, path string, now time.Time) {
 // StopWaiting notes that a try begins, or that the client gets its response without a further try.
 func (r *Record) StopWaiting(now time.Time) {
 	if !r.waitingSince.IsZero() {
-		r.waited += now.Sub(r.waitingSince)
+		r.lastWait = now.Sub(r.waitingSince)
+		r.waited += r.lastWait
 		r.waitingSince = time.Time{}
 	}
 }
@@ -130,10 +147,14 @@ func (r *Record) EndTry(began, now time.Time) {
 }
 
 // AddTry notes how a try has ended. That also becomes the ending of the request, unless a later one
-// replaces it. proxy must not be changed afterwards, and exit is empty unless the proxy rotates.
-func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, kind gatewayapi.TryKind, e gatewayapi.Ending) {
-	r.add(try{proxy: proxy, exit: exit, kind: kind, Ending: e})
-	r.Ending = e
+// replaces it.
+func (r *Record) AddTry(t Try) {
+	added := try{Try: t}
+	if t.Kind != gatewayapi.SecondTry {
+		added.waited = r.lastWait
+	}
+	r.add(added)
+	r.Ending = t.Ending
 }
 
 func (r *Record) add(t try) {
@@ -154,7 +175,7 @@ func (r *Record) add(t try) {
 func (r *Record) AddResumed(rest *Record) {
 	earlier := r.Tries()
 	for _, t := range rest.tries {
-		t.kind = gatewayapi.ResumedTry
+		t.Kind = gatewayapi.ResumedTry
 		r.add(t)
 	}
 	r.Moved = cmp.Or(rest.Moved, r.Moved)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
@@ -85,7 +86,6 @@ func (r *run) countOthers(result *tries.Result) {
 			end = failedEnding(t, failed.cause)
 		}
 
-		r.record(t, end)
 		switch {
 		case !t.WasSent():
 			r.state.tries.add(try{class: gatewayapi.NotSent})
@@ -94,6 +94,7 @@ func (r *run) countOthers(result *tries.Result) {
 		default:
 			r.state.tries.add(try{class: gatewayapi.Open, charged: statedTries})
 		}
+		r.record(t, end)
 	}
 }
 
@@ -107,13 +108,21 @@ func (r *run) record(t *tries.RoundTrip, e gatewayapi.Ending) {
 		record.AddOwn(test, record.Tries())
 		return
 	}
-	record.AddTry(t.Exit.Proxy(), t.Exit.ExitName(), t.Kind, e)
+	record.AddTry(requestlog.Try{
+		Proxy: t.Exit.Proxy(), Exit: t.Exit.ExitName(), Ending: e, Kind: t.Kind, Class: r.state.tries.last.class,
+		Began: policy.Later(t.Began(), record.Arrived), Took: t.Took, RetryAfter: t.Summary.RetryAfter,
+	})
 }
 
 // recordRule adds to the request's log entry the rule that has chosen the action a, after an event
 // of the given kind.
 func (r *run) recordRule(kind Kind, a *Action) {
-	switch record := &r.req.Record; {
+	record := &r.req.Record
+	if kind == Normal || kind == Rejected || kind == Judged { // the try was recorded before it had its class
+		record.SetClass(r.state.tries.last.class)
+	}
+
+	switch {
 	case a.Step == AwaitVerdict:
 	case kind == Opened && a.Step == Relay, kind == Normal && record.HasSucceeded():
 		// A success needs no explanation, and must cost no allocation.

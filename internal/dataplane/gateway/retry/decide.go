@@ -109,7 +109,7 @@ func (s *State) applyRules(e *Event) Action {
 // settle classes the try of e, and completes the action that the rules want.
 func (s *State) settle(e *Event, wanted Action) Action {
 	if e.Kind.isAboutTry() {
-		s.tries.last.class = classOf(e)
+		s.tries.last.class = s.classOf(e)
 	}
 	if e.cause != nil && wanted.Suspect == nil && s.tries.last.class.MayBeURLs() {
 		s.tries.charge(statedTries)

@@ -61,7 +61,7 @@ func (l *tryList) refund(b bound) {
 }
 
 // classOf says whose result the try of e is, once its verdict or its blame is known.
-func classOf(e *Event) gatewayapi.TryClass {
+func (s *State) classOf(e *Event) gatewayapi.TryClass {
 	// A failure that looks random is blamed on the proxy only if the proxy is known to be flaky.
 	// Until then, that would only be a guess.
 	isProxysFault := e.blame.Certain() || e.Setback.Ordinary && e.Flaky
@@ -71,7 +71,7 @@ func classOf(e *Event) gatewayapi.TryClass {
 		return gatewayapi.NotSent
 	case e.Kind == Failed && isProxysFault, e.Verdict == blocks.ExitRefused, e.Verdict == blocks.Paused:
 		return gatewayapi.ExitsFault
-	case e.Kind == Normal, e.Kind == Opened, e.Verdict == blocks.Forbidden, e.blame == exits.BlameSite:
+	case e.Kind == Normal && s.inspected() && s.Binding != Pinned, e.Verdict == blocks.Forbidden, e.blame == exits.BlameSite:
 		return gatewayapi.URLsOwn
 	}
 	return gatewayapi.Open

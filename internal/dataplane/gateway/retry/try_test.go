@@ -1,7 +1,9 @@
 package retry_test
 
 import (
+	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -91,4 +93,23 @@ func TestRepeat_EndsWhenTheCrawlerHasClosedItsConnection(t *testing.T) {
 		"a crawler that waits":        {replies: replies, want: "a failed 503, b ok 200 -> 200"},
 		"a crawler that has given up": {options: []option{abandoned}, replies: replies, want: "a failed 503 -> 503"},
 	})
+}
+
+func TestRecord_EachTryHasItsClassAndItsTimes(t *testing.T) {
+	limited := status(http.StatusTooManyRequests, "Retry-After: 7").after(200 * time.Millisecond)
+	o := trip{proxies: onlyProxy, hasWorked: true, replies: []reply{limited, reset.overOldConnection(), served}}.run(t)
+
+	var got []string
+	for _, try := range o.tries {
+		got = append(got, fmt.Sprintf("%s: waited %d, began %d, took %d, told %d",
+			try.Class, try.Waited, try.Began, try.Took, try.RetryAfter))
+	}
+	want := []string{
+		"open: waited 0, began 0, took 200, told 7000",
+		"not_sent: waited 7000, began 7200, took 0, told 0",
+		"url: waited 1000, began 8200, took 0, told 0",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("\n got %q\nwant %q", got, want)
+	}
 }

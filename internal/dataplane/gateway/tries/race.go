@@ -166,6 +166,7 @@ func (r *race) settle(t *RoundTrip) (isResult bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	t.Took = r.o.Clock.Since(t.Began())
 	switch isResult = r.endsRaceLocked(t); {
 	case isResult:
 		r.result.Trip = t

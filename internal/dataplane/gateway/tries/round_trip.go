@@ -34,6 +34,8 @@ type RoundTrip struct {
 	Summary  site.Summary
 	Status   int
 	Timing   quality.Timing
+	// Took is the time from Began until the client could get the response, or the try failed.
+	Took time.Duration
 	// Unfinished says that the body was held back from the client, and that the hold ended before
 	// the body was complete.
 	Unfinished bool
@@ -195,6 +197,9 @@ func (t *RoundTrip) received(size int64, began time.Time) {
 	t.Timing.Size = size
 	t.Timing.Receive = t.race.o.Clock.Since(began)
 }
+
+// Began returns when the try got its exit. It is zero for a try that has failed before it was run.
+func (t *RoundTrip) Began() time.Time { return t.entered[quality.Connecting] }
 
 // WasSent reports whether t has got as far as sending its request.
 func (t *RoundTrip) WasSent() bool { return t.Step > quality.Connecting }
