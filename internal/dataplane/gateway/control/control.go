@@ -147,8 +147,7 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request, log *reque
 	order.Attempt = s.attempt(c, !c.Fresh && c.Connection != quality.NewConnection)
 
 	resp, fault := s.o.Sender.Send(s.life, order)
-	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut {
-		// The site may have closed the idle connection just as the request was sent.
+	if fault != nil && fault.ClosedWhileIdle() {
 		order.Attempt = s.attempt(c, false)
 		resp, fault = s.o.Sender.Send(s.life, order)
 	}

@@ -60,8 +60,7 @@ func (s *State) afterFailure(e *Event) Action {
 // the Site's maxTries, unless the site cannot have been the cause.
 func (s *State) applyRemedy(e *Event) Action {
 	e.unreachable = (e.Sign == site.NoConnection || e.Sign == site.Reset) && !s.inSession() && !s.BestEffort
-	closedWhileIdle := e.Fault.Reused && e.Fault.Cause != transport.TimedOut
-	if s.inspected() && e.mayCountAtSite() && !e.Cut && !closedWhileIdle {
+	if s.inspected() && e.mayCountAtSite() && !e.Cut && !e.Fault.ClosedWhileIdle() {
 		s.spend(e)
 		e.spent = s.left(usualTries) <= 0
 	}

@@ -140,7 +140,7 @@ func diagnoseTimeout(e *Event, inspected bool) (*message.Failure, exits.Blame) {
 
 func diagnoseClose(e *Event, inspected bool) (*message.Failure, exits.Blame) {
 	switch {
-	case e.Fault.Reused:
+	case e.Fault.ClosedWhileIdle():
 		return failure.UpstreamFailed, exits.BlameNobody
 	case e.sent && inspected: // Some sites block clients by resetting the connection.
 		return failure.SiteReset, exits.BlameUnclear

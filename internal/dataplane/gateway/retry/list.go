@@ -65,9 +65,9 @@ func (s *State) classOf(e *Event) gatewayapi.TryClass {
 	// A failure that looks random is blamed on the proxy only if the proxy is known to be flaky.
 	// Until then, that would only be a guess.
 	isProxysFault := e.blame.Certain() || e.Setback.Ordinary && e.Flaky
-	closedWhileIdle := e.Fault.Reused && e.Fault.Cause == transport.Closed && e.Sign == site.Sign{} && !e.Cut
+	isHarmlessClose := e.Fault.ClosedWhileIdle() && e.Sign == site.Sign{} && !e.Cut
 	switch {
-	case e.Kind == Failed && (e.Fault.Progress < transport.Sent || closedWhileIdle):
+	case e.Kind == Failed && (e.Fault.Progress < transport.Sent || isHarmlessClose):
 		return gatewayapi.NotSent
 	case e.Kind == Failed && isProxysFault, e.Verdict == blocks.ExitRefused, e.Verdict == blocks.Paused:
 		return gatewayapi.ExitsFault

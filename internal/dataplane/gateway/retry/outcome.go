@@ -191,8 +191,8 @@ func (r *run) explain(ctx context.Context, kind Kind) Event {
 		event.Fault.Cause = transport.TimedOut
 	}
 
-	closedWhileIdle := fault.Reused && event.Fault.Cause == transport.Closed && !r.current.LimitsWith(site.Reset)
-	if kind == Failed && r.state.inspected() && !closedWhileIdle && !event.Cut && event.Aborted == nil {
+	isHarmlessClose := event.Fault.ClosedWhileIdle() && !r.current.LimitsWith(site.Reset)
+	if kind == Failed && r.state.inspected() && !isHarmlessClose && !event.Cut && event.Aborted == nil {
 		event.Sign = event.Fault.Sign()
 	}
 	return event

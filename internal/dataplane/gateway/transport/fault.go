@@ -172,6 +172,12 @@ func (a *Attempt) fault(err error) *Fault {
 	return f
 }
 
+// ClosedWhileIdle reports whether the try has met a reused connection that its peer was just closing.
+// A site that drops the connection after reading the request looks the same.
+func (f *Fault) ClosedWhileIdle() bool {
+	return f.Reused && (f.Cause == Closed || f.Cause == Unprocessed)
+}
+
 // IsInHandshake reports whether the tunnel was open, and the TLS handshake with the site has failed.
 func (f *Fault) IsInHandshake() bool {
 	return f.Cause == Untrusted || f.Cause == HandshakeFailed || f.Cause == HandshakeTimedOut ||
