@@ -29,7 +29,6 @@ func (s *State) end(e *Event, a Action) Action {
 		a = stop(stopStatedTries)
 	case e.Paid && s.left(paidTries) <= 0:
 		a = stop(stopPaidTries)
-		s.kept = false
 	case s.inspected() && s.left(statedTries) == 1 && s.phase == owingResponse:
 		// No try would be left for a last resort, so the client gets whatever the next try brings.
 		s.phase = lastTry

@@ -30,7 +30,7 @@ func TestPerRequest_APageIsPaidForAtMostTwice(t *testing.T) {
 			"... retry (limit), retry in 1s (ID), fail no_exit (ID)",
 		},
 		"a broad crawl waits for no first page": {
-			page, 4, []played{paid(blocked), paid(brief(deadHost))}, "retry, fail destination_unavailable (unclear)",
+			page, 4, []played{paid(blocked), paid(brief(deadHost))}, "retry, replay (unclear)",
 		},
 	})
 }
