@@ -42,6 +42,9 @@ const (
 	unansweredTries
 	// brokenTries have an incomplete body, and were taken for random failures.
 	brokenTries
+	// idleCloses have met a connection that was closed while idle. A URL that drops its connection looks
+	// the same, so the request reuses no connection afterwards.
+	idleCloses
 
 	// failedExits are the failures that no bound below covers.
 	failedExits
@@ -65,7 +68,7 @@ const (
 
 // fixedLimits has the bounds that are the same for every request.
 var fixedLimits = map[bound]int{
-	paidTries: 2, freeTries: 32, forbiddenTries: 2, exploringTries: 20,
+	paidTries: 2, idleCloses: 1, freeTries: 32, forbiddenTries: 2, exploringTries: 20,
 	failedExits: 3, unservedIDs: 5, unroutableExits: 32, randomFailures: 8, cutTries: 3,
 }
 

@@ -76,6 +76,9 @@ func (s *State) noteTry(e *Event) {
 	if e.Paid && !e.isVendorsLimit() {
 		s.tries.charge(paidTries)
 	}
+	if e.Fault.ClosedWhileIdle() && !e.Cut {
+		s.tries.charge(idleCloses)
+	}
 	s.noteErrorPage(e)
 	s.noteOutage(e)
 	s.probeWait.update(e)

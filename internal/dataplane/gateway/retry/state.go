@@ -70,8 +70,8 @@ type failures struct {
 	// again says that the exits that have already failed get the request again at once if there is
 	// no other exit.
 	again bool
-	// stale says that an idle connection has turned out to be closed, so that the next try opens a
-	// new connection.
+	// stale says that the connection itself may be why a try has failed, so that the next try opens a
+	// new one.
 	stale bool
 	// deadline is when the time for the request's failing connections is used up.
 	deadline time.Time
@@ -188,7 +188,7 @@ func (s *State) attempt(now time.Time) transport.Attempt {
 	}
 	return transport.Attempt{
 		ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout),
-		Reuse:          !f.stale,
+		Reuse:          !f.stale && s.left(idleCloses) > 0,
 		Spare:          first,
 		ExpectsRefusal: s.outage.hostIsForbidden,
 	}
