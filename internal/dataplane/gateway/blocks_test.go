@@ -132,8 +132,8 @@ func TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse(t *test
 		size             int
 		parameters, want string
 	}{
-		"small": {10, "", "403 2 banned"}, "too large to keep": {1 << 20, "", "403 3 banned"},
-		"in a session": {10, ",session=s", "403 2 banned"},
+		"small": {10, "", "403 2 banned"}, "large": {200 << 10, "", "403 2 banned"},
+		"too large to keep": {3 << 20, "", "403 3 banned"}, "in a session": {10, ",session=s", "403 2 banned"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {

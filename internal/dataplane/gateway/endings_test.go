@@ -1,12 +1,44 @@
 package gateway_test
 
 import (
+	"fmt"
+	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 )
+
+func TestEnding_ALargeRejectionSendsNothingWithinItsStatedWait(t *testing.T) {
+	for name, c := range map[string]struct {
+		size int
+		want string
+	}{
+		"small":             {100, "429 2 rate_limited"},
+		"large":             {100 << 10, "429 2 rate_limited"},
+		"too large to keep": {responsebody.MaxSize + 100<<10, "503 rate_limited"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			page := strings.Repeat("x", c.size)
+			w := newWeb(t, func(rw http.ResponseWriter, _ visit) {
+				rw.Header().Set("Retry-After", "7200")
+				rw.WriteHeader(http.StatusTooManyRequests)
+				io.WriteString(rw, page)
+			})
+			w.addExits("a", "b")
+
+			got := w.startInspector().crawler(",wait=5").get("/page")
+			w.want("the response", got.String(), c.want)
+			w.want("tries, of which each exit may have one", fmt.Sprint(w.count("/page")), "2")
+			if got.StatusCode == http.StatusTooManyRequests && got.body != page {
+				t.Errorf("the client has got %d of %d bytes", len(got.body), len(page))
+			}
+		})
+	}
+}
 
 func TestEnding_AURLThatDropsItsConnectionGetsOneTryBeyondMaxTries(t *testing.T) {
 	const maxTries = 4

@@ -240,6 +240,18 @@ func (h *Held) stopReading() {
 	h.queue = nil
 }
 
+// Detach closes the source of a complete body, which then lives on in memory until it is closed.
+func (h *Held) Detach() {
+	h.mu.Lock()
+	for !h.ended {
+		h.changed.Wait()
+	}
+	h.mu.Unlock()
+
+	h.body.Close()
+	h.body = &message.Buffer{}
+}
+
 // filler is the view of a Held as a message.Sink, into which the source streams its body.
 type filler Held
 

@@ -11,6 +11,11 @@ import (
 )
 
 func (s *State) afterRejection(e *Event) Action {
+	s.blocked.statedEnd = time.Time{}
+	if e.RetryAfter > 0 {
+		s.blocked.statedEnd = e.Now.Add(e.RetryAfter)
+	}
+
 	if e.PerRequest {
 		return s.afterPaidRejection(e)
 	}

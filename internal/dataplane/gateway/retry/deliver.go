@@ -34,13 +34,18 @@ type withheld struct {
 	ending         gatewayapi.Ending
 }
 
-// withhold closes the response of the current try without passing it to the client. It keeps a copy
-// if the response fits in memory.
+// withhold closes the response of the current try without passing it to the client. A request keeps
+// one rejection. It does not download a large one that has the same status as the one it has.
 func (r *run) withhold() {
 	kept := r.last.Response.Copy(site.BodyLimit)
+	if kept == nil && (r.withheld == nil || r.withheld.response.Status != r.last.Status) {
+		kept = r.last.KeepLarge()
+	}
 	r.last.Close()
-	r.state.withheld(kept != nil)
+
+	r.state.withheld(kept != nil || r.withheld != nil)
 	if kept != nil {
+		r.dropWithheld()
 		r.withheld = &withheld{
 			response:       kept,
 			try:            r.current,
@@ -50,8 +55,16 @@ func (r *run) withhold() {
 	}
 }
 
+func (r *run) dropWithheld() {
+	if r.withheld != nil {
+		r.withheld.response.Body.Close()
+		r.withheld = nil
+	}
+}
+
 func (r *run) replay() *message.Response {
 	w := r.withheld
+	r.withheld = nil
 	r.req.Classification = w.classification
 	r.req.Record.Ending = w.ending
 	r.describe(w.response, w.try)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -57,11 +58,8 @@ func (s *State) reprieve(e *Event, a Action) Action {
 		return s.beginRound(e)
 	case s.sessionTier.isInHigherTier(e) && e.Fault.Progress != transport.Answered:
 		return s.moveSessionDown()
-	case s.phase == owingResponse:
-		s.phase = lastResort
-		s.forgetFailures()
-		s.blocked.wait = exits.NoWait
-		return Action{Step: LastResort, Rule: retryLastResort, next: allExits}
+	case s.phase == owingResponse && !s.isToldToWaitTooLong(e):
+		return s.beginLastResort(e)
 	case s.outlastsProbes(e) && !s.canReplay(e):
 		s.probeWait.applies = false
 		s.failures.wait = exits.WaitForAny
@@ -71,14 +69,33 @@ func (s *State) reprieve(e *Event, a Action) Action {
 	return a
 }
 
+// beginLastResort returns the action for one more try, whose result the client gets. That try may use
+// a paused exit, unless the site has stated a wait.
+func (s *State) beginLastResort(e *Event) Action {
+	s.forgetFailures()
+	s.phase, s.blocked.wait = lastResort, exits.NoWait
+	if s.blocked.statedEnd.After(e.Now) {
+		s.phase, s.blocked.wait = lastTry, exits.WaitForAny
+	}
+	return Action{Step: LastResort, Rule: retryLastResort, next: allExits, NotBefore: s.blocked.statedEnd}
+}
+
+// isToldToWaitTooLong reports whether the site has stated a wait that outlasts the request's own.
+func (s *State) isToldToWaitTooLong(e *Event) bool {
+	return s.blocked.statedEnd.After(policy.Later(s.Deadline, e.Now))
+}
+
 // canReplay reports whether the client can get a response that was held back from it.
 func (s *State) canReplay(e *Event) bool { return s.kept && e.Fault.Progress != transport.Answered }
 
 // errorAfter returns the error that best explains a request which ends after e without a response.
 func (s *State) errorAfter(e *Event) *message.Failure {
-	if e.isOverBudget() {
+	switch {
+	case e.isOverBudget():
 		// The exhausted Budget may be why the last try was aborted.
 		return cmp.Or(s.failures.tunnelTestFor, e.Refusal)
+	case e.cause == nil && s.phase == owingResponse && s.isToldToWaitTooLong(e):
+		return failure.OfRefusal(&exits.Refusal{Reason: exits.Paused, RetryAfter: s.blocked.statedEnd.Sub(e.Now)})
 	}
 	return cmp.Or(s.failures.tunnelTestFor, e.cause, s.failures.last, e.Refusal, failure.NothingFree)
 }

@@ -48,6 +48,8 @@ func New(o Options) *Stage { return &Stage{o} }
 // RoundTrip implements pipeline.Stage.
 func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
 	r := newRun(&s.o, req)
+	defer r.dropWithheld()
+
 	event := r.try(ctx)
 	for {
 		next := r.decide(&event)

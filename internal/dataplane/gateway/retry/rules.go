@@ -132,7 +132,7 @@ const (
 	// The higher tier has not served the session either, so one more try moves it back down.
 	retrySessionMovesDown Rule = "Retry/session-moves-down"
 	// The request would be given up, but its last response broke off, was late or was too large to
-	// keep. The client gets whatever one last try brings.
+	// keep. The client gets whatever one last try brings. That try obeys a wait that the site has stated.
 	retryLastResort Rule = "Retry/last-resort"
 )
 

@@ -101,6 +101,8 @@ type blockedTries struct {
 	sign site.Sign
 	// retryAfter is the wait that the site has asked for in its last rejection.
 	retryAfter time.Duration
+	// statedEnd is when that wait ends. It is zero if the site has stated none.
+	statedEnd time.Time
 	// extra is the set of tiers above the tier in which the URL was found to be forbidden. The URL
 	// gets only one try in those tiers, because they cost more.
 	extra policy.Tiers
@@ -227,8 +229,8 @@ func (s *State) whyNotRepeated() Rule {
 	return stopNoTriesLeft
 }
 
-// withheld records that a response was held back from the client. whole says whether all of that
-// response is in memory.
+// withheld records that a response was held back from the client. whole says whether that response or
+// an earlier one is in memory.
 func (s *State) withheld(whole bool) {
 	s.phase = owingResponse
 	if whole {

@@ -178,10 +178,7 @@ func (t *RoundTrip) hold(began time.Time) error {
 	case responsebody.HoldWhole: // the race's supervisor releases the body
 	}
 
-	held := o.Bodies.Hold(responsebody.Source{
-		Response: resp, Began: began, Peeked: peeked, Principal: t.race.plan.Principal,
-		Client: t.request.Client, Interrupt: t.cancel,
-	})
+	held := o.Bodies.Hold(t.source(began, peeked))
 	t.race.holds(t, held)
 
 	select {
@@ -191,6 +188,43 @@ func (t *RoundTrip) hold(began time.Time) error {
 	case <-timeout:
 	}
 	return held.Err()
+}
+
+// KeepLarge returns the response in memory, if its body exceeds site.BodyLimit, arrives quickly, and
+// fits into the memory for held responses. Otherwise it returns nil. The caller must close both the
+// result's body and t.
+func (t *RoundTrip) KeepLarge() *message.Response {
+	o, resp := t.race.o, t.Response
+	isLarge := len(resp.Peek(site.BodyLimit).Content) >= site.BodyLimit
+	if !isLarge || resp.Length > responsebody.MaxSize || !t.race.plan.Holds {
+		return nil
+	}
+
+	held := t.held
+	if held == nil {
+		held = o.Bodies.Hold(t.source(o.Clock.Now(), 0))
+	}
+	timer := o.Clock.NewTimer(responsebody.BriefHold)
+	defer timer.Stop()
+	select {
+	case <-held.Over():
+	case <-timer.C():
+	}
+	if !held.IsComplete() {
+		return nil
+	}
+
+	kept := &message.Response{Head: resp.Clone(), Body: held}
+	held.Detach()
+	t.Response = nil
+	return kept
+}
+
+func (t *RoundTrip) source(began time.Time, peeked int64) responsebody.Source {
+	return responsebody.Source{
+		Response: t.Response, Began: began, Peeked: peeked, Principal: t.race.plan.Principal,
+		Client: t.request.Client, Interrupt: t.cancel,
+	}
 }
 
 func (t *RoundTrip) received(size int64, began time.Time) {
