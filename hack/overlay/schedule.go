@@ -9,7 +9,7 @@ import (
 
 // addedSource becomes an additional file of package runtime. If ScheduleVariable is set, the
 // process schedules its goroutines deterministically, with that value as the seed. Each synctest
-// bubble starts again from that seed.
+// bubble starts again from that seed, and with every sync.Pool empty.
 const addedSource = `package runtime
 
 import _ "unsafe"
@@ -23,6 +23,10 @@ func beginSchedule() {
 	scheduleState = 0
 	for i := range len(seed) {
 		scheduleState = 131*scheduleState + uint64(seed[i])
+	}
+	if exactSchedule && poolcleanup != nil {
+		poolcleanup()
+		poolcleanup() // A pool keeps its items for one more cycle.
 	}
 }
 
@@ -74,6 +78,11 @@ var edits = []edit{
 	insertAfter("runtime/sema.go", "func internal_sync_nanotime() int64 {", " if exactSchedule { return 1 };"),
 	// schedtick also counts the garbage collector's goroutines, so it must not affect the order.
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 &&", "if !exactSchedule && pp.schedtick%61 == 0 &&"},
+	// A goroutine that real time wakes does not push the next one of a bubble to the end of the queue.
+	insertAfter("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", " if exactSchedule && gp.bubble == nil { next = false };"),
+	// The size of the heap, which varies, decides when garbage is collected. A collection therefore
+	// empties no pool: a new timer draws a random number, which a reused one may not.
+	{"runtime/mgc.go", "if poolcleanup != nil {", "if !exactSchedule && poolcleanup != nil {"},
 }
 
 // ExactSchedule returns the changes to the standard library in goroot that make the order of

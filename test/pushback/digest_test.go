@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -118,5 +119,43 @@ func TestOneScheduleGivesOneCrawl(t *testing.T) {
 	}
 	if len(slices.Compact(digests)) > 1 {
 		t.Errorf("the same crawl has different digests, such as %s and %s", digests[0], digests[1])
+	}
+}
+
+func TestNeitherCollectionsNorRealTimersChangeACrawl(t *testing.T) {
+	if !followsSchedule() {
+		t.Skip("runs in make test, with the runtime of hack/worlds")
+	}
+
+	digestWith := func(collect func()) (digest string) {
+		inBubble(t, func(t *testing.T) {
+			s := newSetup(0)
+			patient(s)
+			bansOfQueries["the whole site"](s)
+			s.posts = true
+			w := newWorld(t, *s)
+			defer w.stop()
+
+			go func() {
+				for sleep(t.Context(), 5*time.Second+3) {
+					collect()
+				}
+			}()
+			digest = w.crawl().digest
+		})
+		return digest
+	}
+	calm := digestWith(func() {})
+
+	if got := digestWith(func() { runtime.GC(); runtime.GC() }); got != calm {
+		t.Errorf("with collections, the digest is %s instead of %s", got, calm)
+	}
+
+	go func() {
+		for sleep(t.Context(), time.Millisecond) {
+		}
+	}()
+	if got := digestWith(func() {}); got != calm {
+		t.Errorf("beside a real timer, the digest is %s instead of %s", got, calm)
 	}
 }
