@@ -15,6 +15,17 @@ import (
 // These are offsets in struct seccomp_data.
 const offsetOfCall, offsetOfArchitecture = 0, 4
 
+// restartBeforeReceive is SECCOMP_FILTER_FLAG_RESTART_BEFORE_RECV, which package unix lacks.
+const restartBeforeReceive = 1 << 6
+
+// againstSignals has the flags that keep a signal from failing a stopped call, for the newest kernels
+// first. Linux 5.19 protects a call once it has been received, and Linux 7.4 also before that.
+var againstSignals = []uintptr{
+	unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV | restartBeforeReceive,
+	unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV,
+	0,
+}
+
 // install gives one thread the filter, and answers its notifications.
 func (c *Catcher) install(ctx context.Context) error {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
@@ -65,11 +76,14 @@ func filterThisThread() (listener, error) {
 		{Code: result, K: unix.SECCOMP_RET_ALLOW},
 	}
 
-	// Without SPEC_ALLOW, older kernels slow the command down with a mitigation for sandboxes.
-	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW
-	l, err := addFilter(filter, flags|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
-	if errors.Is(err, unix.EINVAL) { // Before Linux 5.19, a signal can also interrupt a call that is being handled.
-		l, err = addFilter(filter, flags)
+	var l listener
+	var err error
+	for _, signals := range againstSignals {
+		// Without SPEC_ALLOW, older kernels slow the command down with a mitigation for sandboxes.
+		l, err = addFilter(filter, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW|signals)
+		if !errors.Is(err, unix.EINVAL) {
+			break
+		}
 	}
 
 	switch {

@@ -43,7 +43,7 @@ func (c *Catcher) supervise(l listener) {
 }
 
 // wakeFirst asks for the shortest time slice, with which Linux 6.12 and later run this thread before
-// others. Until a call has been received, a signal can make it fail with EINTR.
+// others. Before Linux 7.4, a signal can make a call fail with EINTR until it has been received.
 func wakeFirst() {
 	if scheduling, err := unix.SchedGetAttr(0, 0); err == nil {
 		scheduling.Runtime = uint64(100 * time.Microsecond)
