@@ -63,6 +63,10 @@ func TestRun_RefusesBudgetsOnlyIfNoneCoversAProxy(t *testing.T) {
 	r.budget = slices.Concat(selecting("typo", "source: lsit"), selecting("de", "country: de"))
 	expect(t, r.crawl(t, "true"), exit.Invalid, "typo selects source=lsit", "de selects country=de", "observed")
 
+	withFlag := r.crawl(t, "true")
+	withFlag.Args = slices.Insert(withFlag.Args, 2, "--budget=1G")
+	expect(t, withFlag, exit.Invalid, "typo selects source=lsit")
+
 	r.budget = append(r.budget, selecting("list", "source: list")...)
 	expect(t, r.crawl(t, "true"), 0)
 }

@@ -27,7 +27,7 @@ func CoversAny(b *v1alpha1.Budget, proxies []*v1alpha1.Proxy) bool {
 }
 
 // CheckBudgets rejects the Budgets of a single run if one limits a cost without a price, or if none
-// covers a proxy. It must be called before Start.
+// of those in files covers a proxy. It must be called before Start.
 func (in *Inputs) CheckBudgets() error {
 	proxies, budgets := in.Proxies(), in.Objects.Budgets
 	for _, b := range budgets {
@@ -35,6 +35,9 @@ func (in *Inputs) CheckBudgets() error {
 			return err
 		}
 	}
+
+	// The Budget of --budget covers every proxy, and would hide a mistyped selector.
+	budgets = slices.DeleteFunc(slices.Clone(budgets), func(b *v1alpha1.Budget) bool { return b.Name == budget.RunName })
 
 	// A run without proxies gets a better error later.
 	if len(budgets) == 0 || len(proxies) == 0 ||
@@ -55,7 +58,7 @@ func (in *Inputs) CheckBudgets() error {
 		selections = append(selections, fmt.Sprintf("the budget %s selects %s in the namespace %s",
 			b.Name, cmp.Or(selector.String(), "all proxies"), b.Namespace))
 	}
-	return fmt.Errorf("no Budget covers a proxy, so nothing would limit the run: %s; correct spec.selector or the namespace%s",
+	return fmt.Errorf("no Budget of -f covers a proxy, so they would limit nothing: %s; correct spec.selector or the namespace%s",
 		strings.Join(selections, ", and "), hint)
 }
 
