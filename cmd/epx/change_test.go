@@ -167,13 +167,16 @@ func repeatedVendorNamesItsChanges(u *user) {
 	n.do("", "create budget meter --limit 0/day --no-wait").reads(u.t, 0, "budget meter: spec.maxCost: 20 -> 0")
 
 	n.do("", bare+"--price-per-gb 5").reads(u.t, 2, "repeat its --preset")
+	for _, attr := range []string{"", " --attr kind=dc"} {
+		n.do("", vendor+"--price-per-gb 5"+attr).reads(u.t, 2, "the budget resi would no longer cover", "--attr kind=resi")
+	}
+	n.do("", "delete budget resi").reads(u.t, 0)
 	again := n.do("other:zzz", vendor+"--price-per-gb 5 --budget 20/day --credentials-file -")
 	again.reads(u.t, 0, "The budget of 0/day stays", "Secret meter-auth: data.password: (hidden) -> (hidden)",
 		"proxy meter: spec.attributes.kind: resi -> (unset)",
 		"spec.maxConcurrentLeases: 5 -> (unset)", "spec.price.perGB: 4 -> 5",
 		`spec.rotating.errors[]: {"match":{"status":[503]},"meaning":"NoExit"} -> (unset)`,
-		"spec.rotating.maxAge: 5m0s ->",
-		"the budget resi no longer covers proxy meter")
+		"spec.rotating.maxAge: 5m0s ->")
 	if strings.Contains(again.stderr, "zzz") {
 		u.t.Errorf("the password was printed: %+v", again)
 	}

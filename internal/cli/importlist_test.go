@@ -25,7 +25,7 @@ func TestImport(t *testing.T) {
 	})
 }
 
-func TestImport_RefusesToDropAnAttributeThatABudgetSelects(t *testing.T) {
+func TestImport_RefusesToDropOrChangeAnAttributeThatABudgetSelects(t *testing.T) {
 	again := "import --source acme " + writeFile(t, t.TempDir(), "list.txt", "a.test:3128\nb.test:3128\n")
 	const refusal = `budget resi would no longer cover.*nothing was changed.*--attr kind=resi.*--force`
 	runSteps(t, fakeCluster(t), []step{
@@ -34,8 +34,21 @@ func TestImport_RefusesToDropAnAttributeThatABudgetSelects(t *testing.T) {
 		{again, exit.Invalid, refusal},
 		{again + " --dry-run", exit.Invalid, refusal},
 		{again + " --attr kind=resi", 0, `^[^\n]*attributes.team: shop -> \(unset\)\n[^W]`},
-		{again + " --attr kind=dc", 0, `budget resi no longer covers`}, // Another value is no forgotten flag.
+		{again + " --attr kind=dc", exit.Invalid, refusal},
+		{again + " --attr kind=dc --force", 0, `budget resi no longer covers`},
 		{again + " --attr kind=resi", 0, `kind: dc -> resi`},
 		{again + " --force", 0, `budget resi no longer covers`},
+	})
+}
+
+func TestImport_LetsTheListMoveAnEntryOutOfABudget(t *testing.T) {
+	dir := t.TempDir()
+	in := func(country string) string {
+		return "import --source acme " + writeFile(t, dir, country+".csv", "host,port,country\na.test,3128,"+country+"\n")
+	}
+	runSteps(t, fakeCluster(t), []step{
+		{in("de"), 0, `1 `},
+		{"create budget de --attr country=de --limit 1G/day --no-wait", 0, `Created`},
+		{in("fr"), 0, `budget de no longer covers`},
 	})
 }

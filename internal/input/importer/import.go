@@ -89,7 +89,7 @@ func (o *options) importEntries(ctx context.Context, c *cluster, entries []proxy
 	}
 
 	if !o.force {
-		err = c.checkLosses(ctx, p, len(current.proxies))
+		err = c.checkLosses(ctx, p, len(current.proxies), o.settings.Attributes)
 	}
 	if err == nil {
 		err = c.check(ctx, p)

@@ -63,7 +63,7 @@ func (o *options) register(f *pflag.FlagSet) {
 		"`NAME` of the list, such as the vendor's; labels its Proxies and Secrets and limits --prune to them")
 	f.BoolVar(&o.prune, "prune", false, "delete the source's Proxies that are not in the list, and its unused Secrets")
 	f.BoolVar(&o.force, "force", false,
-		"drop an attribute that a Budget selects, and prune even more than half of the source's Proxies, or after a download that may have been cut off")
+		"drop or change an attribute that a Budget selects, and prune even more than half of the source's Proxies, or after a download that may have been cut off")
 	f.BoolVar(&o.dryRun, "dry-run", false,
 		"show the changes without making them; with -o json or yaml, print the parsed entries without a cluster")
 	f.BoolVar(&o.showSecrets, "show-secrets", false, "include passwords in the output of --dry-run -o json or yaml")

@@ -36,7 +36,7 @@ Importing the same list again changes nothing, and your own edits to a Proxy are
 kept. Proxies that have left the list stay until you pass --prune. The tier and
 the prices stay until you give others, and new entries get those of the source's
 newest Proxy. A price of 0 ends the charge. An import that would remove an
-attribute by which a Budget covers a Proxy needs --force.
+attribute by which a Budget covers a Proxy, or change it by --attr, needs --force.
 
 With --refresh, epx up repeats the import with all of its flags and variables,
 which it keeps in the data directory. A refresh deletes a Proxy that has left the

@@ -63,9 +63,9 @@ Running the command again replaces the vendor's settings with the new flags, and
 prints what changes. The credentials, the tier, the prices and the budget stay
 unless you give new ones, and so do other fields that you have set on the Proxy,
 such as a cordon. A price of 0 ends the charge, and a default tier follows the
-prices. Repeating the same --budget does not undo a lower limit. To change one
-setting, use epx edit. Without --endpoint, the command replaces only the
-credentials.`,
+prices. Repeating the same --budget does not undo a lower limit, and an --attr by
+which a Budget covers the vendor must be repeated. To change one setting, use
+epx edit. Without --endpoint, the command replaces only the credentials.`,
 		Example: `  epx create vendor acme --preset oxylabs --endpoint gate.vendor.example:7777 --credentials-file acme.txt \
     --price-per-gb 4 --budget 20/day
   epx create vendor other --endpoint socks5://gate.other.example:1080 --credentials-file other.txt \

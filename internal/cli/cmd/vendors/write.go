@@ -27,8 +27,14 @@ func writeVendor(
 		}
 	}
 
-	if _, err := applyVendor(ctx, c, wanted.proxy, kube.DryRunAll); err != nil {
+	after, err := applyVendor(ctx, c, wanted.proxy, kube.DryRunAll)
+	if err != nil {
 		return nil, nil, err
+	}
+	if before != nil {
+		if err := change.CheckAttributes(budgetsCovering(ctx, c, before), before, after, nil); err != nil {
+			return nil, nil, exit.Usagef("%w, or lift the limit with epx edit vendor %s", err, before.Name)
+		}
 	}
 
 	earlier, err := existingVendorBudget(ctx, c, wanted)
