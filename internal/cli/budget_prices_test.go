@@ -51,6 +51,18 @@ func TestCreateBudget_RefusesACostThatCannotHold(t *testing.T) {
 	})
 }
 
+// clusterWithDryRuns is fakeCluster, except that it does not store the dry run of an apply.
+func clusterWithDryRuns(t *testing.T) kube.Client {
+	return interceptor.NewClient(fakeCluster(t).(kube.WithWatch), interceptor.Funcs{
+		Apply: func(ctx context.Context, c kube.WithWatch, o kuberuntime.ApplyConfiguration, options ...kube.ApplyOption) error {
+			if len(new(kube.ApplyOptions).ApplyOptions(options).DryRun) > 0 {
+				return nil
+			}
+			return c.Apply(ctx, o, options...)
+		},
+	})
+}
+
 func TestApplyAndEdit_RefuseANewOrChangedCostWithoutAPrice(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, kind, spec string) string {
@@ -62,15 +74,7 @@ func TestApplyAndEdit_RefuseANewOrChangedCostWithoutAPrice(t *testing.T) {
 	five, six := file("5.yaml", "Budget", "period: Day, maxCost: '5'"), file("6.yaml", "Budget", "period: Day, maxCost: '6'")
 	const refusal = `budget a would limit nothing.*proxy a.*price.perGB`
 
-	// The fake client would store the dry run of an apply.
-	c := interceptor.NewClient(fakeCluster(t).(kube.WithWatch), interceptor.Funcs{
-		Apply: func(ctx context.Context, c kube.WithWatch, o kuberuntime.ApplyConfiguration, options ...kube.ApplyOption) error {
-			if len(new(kube.ApplyOptions).ApplyOptions(options).DryRun) > 0 {
-				return nil
-			}
-			return c.Apply(ctx, o, options...)
-		},
-	})
+	c := clusterWithDryRuns(t)
 	runSteps(t, c, []step{
 		{"apply" + five + free, exit.Invalid, refusal + `.*nothing was applied`},
 		{"apply" + free, 0, `applied`},
@@ -87,6 +91,34 @@ func TestApplyAndEdit_RefuseANewOrChangedCostWithoutAPrice(t *testing.T) {
 		t.Setenv("TMPDIR", dir)
 		t.Setenv("VISUAL", `sed -i.bak '/maxCost/s/5/7/'`)
 		runSteps(t, c, []step{{"edit budget a", exit.Invalid, refusal + `.*\nYour file is kept`}})
+	}
+	runSteps(t, c, []step{{"get budgets", 0, ` 5/day `}})
+}
+
+func TestApplyAndEdit_RefuseANewOrChangedCostBelowTheHourlyPrices(t *testing.T) {
+	dir := t.TempDir()
+	file := func(name, kind, spec string) string {
+		return " -f " + writeFile(t, dir, name,
+			"{apiVersion: crawl.example.com/v1alpha1, kind: "+kind+", metadata: {name: a}, spec: {"+spec+"}}")
+	}
+	pool := func(replicas string) string {
+		return file("pool"+replicas+".yaml", "ProxyPool",
+			"replicas: "+replicas+", template: {spec: {provider: own, price: {perHour: '0.125', perGB: '1'}}}")
+	}
+	five := file("5.yaml", "Budget", "period: Day, maxCost: '5'")
+
+	c := clusterWithDryRuns(t)
+	runSteps(t, c, []step{
+		{"apply" + five + pool("10"), exit.Invalid, `budget a cannot hold.*30 a day.*pool a has 10 proxies.*nothing was applied`},
+		{"apply" + five + pool("1"), 0, `Budget a applied`},
+		// The stored Budget prevents no other change.
+		{"apply" + five + pool("10"), 0, `ProxyPool a applied`},
+	})
+
+	if runtime.GOOS != "windows" {
+		t.Setenv("TMPDIR", dir)
+		t.Setenv("VISUAL", `sed -i.bak '/maxCost/s/5/7/'`)
+		runSteps(t, c, []step{{"edit budget a", exit.Invalid, `budget a cannot hold.*\nYour file is kept`}})
 	}
 	runSteps(t, c, []step{{"get budgets", 0, ` 5/day `}})
 }

@@ -2,10 +2,12 @@ package change
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -44,8 +46,8 @@ func CheckPrice(b *v1alpha1.Budget, proxies []*v1alpha1.Proxy) error {
 }
 
 // CheckPrices is CheckPrice for each Budget that the edits create or whose spec they change, with
-// the pools and Proxies as they are after all edits. It blocks while it lists those. A user who may
-// not list them can still set a limit.
+// the pools and Proxies as they are after all edits. It also refuses a cost that their hourly prices
+// exceed. It blocks while it lists them. A user who may not list them can still set a limit.
 func CheckPrices(ctx context.Context, c Lister, edits ...Edit) error {
 	byNamespace := groupByNamespace(edits)
 	for _, namespace := range slices.Sorted(maps.Keys(byNamespace)) {
@@ -64,7 +66,7 @@ func CheckPrices(ctx context.Context, c Lister, edits ...Edit) error {
 		after := stored.with(edits, func(e Edit) client.Object { return e.After })
 		for _, e := range edits {
 			if b, ok := e.After.(*v1alpha1.Budget); ok && e.changesCostBudget() {
-				if err := after.checkPrice(b); err != nil {
+				if err := errors.Join(after.inventory().checkHourlyCost(b, time.Now()), after.checkPrice(b)); err != nil {
 					return err
 				}
 			}

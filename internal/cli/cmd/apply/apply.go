@@ -45,7 +45,8 @@ keys of a Secret are removed only if an earlier file has set them.
 
 If the file has a price for traffic and no tier, a new object gets the default of
 --tier, and a stored one keeps its tier. A new or changed Budget that limits a
-cost is refused if none of its proxies would have a price for traffic.
+cost is refused if none of its proxies would have a price for traffic, or if
+their hourly prices alone exceed it.
 
 Prices, costs, sizes and rates can be written as in flags, such as 12.5, 50 GB
 or 9 / s. kubectl takes only the stored forms, such as "12.5", 50G and 9/s.`,

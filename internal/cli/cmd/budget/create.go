@@ -3,14 +3,11 @@ package budget
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/validation"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -140,7 +137,7 @@ func (o *CreateOptions) create(ctx context.Context, wanted *v1alpha1.Budget) err
 	}
 
 	kept := keepScope(before, wanted)
-	if err := checkCost(ctx, c, wanted); err != nil {
+	if err := change.CheckPrices(ctx, c, change.Edit{After: wanted}); err != nil {
 		return err
 	}
 
@@ -181,7 +178,7 @@ func (o *CreateOptions) createOnServe(ctx context.Context, store *served.Store, 
 		}
 
 		kept = keepScope(before, b)
-		if err := checkCost(ctx, store, b); err != nil {
+		if err := change.CheckPrices(ctx, store, change.Edit{After: b}); err != nil {
 			return err
 		}
 		_, err = all.Put(ctx, b)
@@ -199,22 +196,6 @@ func (o *CreateOptions) createOnServe(ctx context.Context, store *served.Store, 
 		output.Warn(o.Notes, report.BudgetWarnings(o.Installation, b)...)
 	}
 	return o.announce(before, b)
-}
-
-// checkCost compares a limit on the cost with the prices of the proxies. A user who may not list those
-// can still set a limit.
-func checkCost(ctx context.Context, c change.Lister, b *v1alpha1.Budget) error {
-	if b.Spec.MaxCost == "" {
-		return nil
-	}
-
-	all, err := listInventory(ctx, c, kube.InNamespace(b.Namespace))
-	if apierrors.IsForbidden(err) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	return errors.Join(all.coveredBy(b).checkHourlyCost(b, time.Now()), change.CheckPrices(ctx, c, change.Edit{After: b}))
 }
 
 // reportChange says how b differs from before, which can be nil. kept is the result of keepScope.

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/served"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
 // GetOptions are the inputs of epx get budgets.
@@ -59,7 +60,7 @@ func runGet(ctx context.Context, o *GetOptions) error {
 
 	header, row := report.BudgetHeader, report.BudgetRow(o.Installation)
 	if o.Format == output.Text && len(budgets) > 0 {
-		header, row = output.WithColumns(budgets, header, row, "HOURLY-COST", o.visibleInventory(ctx).hourlyCells)
+		header, row = output.WithColumns(budgets, header, row, "HOURLY-COST", hourlyCells(o.visibleInventory(ctx)))
 	}
 
 	err = output.List(o.Streams, budgets,
@@ -74,24 +75,32 @@ func runGet(ctx context.Context, o *GetOptions) error {
 
 // visibleInventory asks the HTTP API if Kubernetes does not list the pools and Proxies. It is empty
 // if neither does.
-func (o *GetOptions) visibleInventory(ctx context.Context) inventory {
-	all, err := listInventory(ctx, o.Installation.Objects())
-	if err == nil {
-		return all
+func (o *GetOptions) visibleInventory(ctx context.Context) (all change.Inventory) {
+	var pools v1alpha1.ProxyPoolList
+	var proxies v1alpha1.ProxyList
+	if c := o.Installation.Objects(); c.List(ctx, &pools) != nil || c.List(ctx, &proxies) != nil {
+		pools.Items, proxies.Items = nil, nil
+		if api, err := o.Installation.API(ctx); err == nil {
+			proxies.Items, _ = served.ListProxies(ctx, api.Client, o.Installation.Namespace())
+		}
 	}
 
-	all = inventory{}
-	if api, err := o.Installation.API(ctx); err == nil {
-		all.proxies.Items, _ = served.ListProxies(ctx, api.Client, o.Installation.Namespace())
+	for i := range pools.Items {
+		all.Pools = append(all.Pools, &pools.Items[i])
+	}
+	for i := range proxies.Items {
+		all.Proxies = append(all.Proxies, &proxies.Items[i])
 	}
 	return all
 }
 
-// hourlyCells says what the proxies of b cost by the hour in one of its periods.
-func (all inventory) hourlyCells(b v1alpha1.Budget) (_ []any, set bool) {
-	cost := all.coveredBy(&b).hourlyCost(b.Spec.Period, time.Now())
-	if cost == 0 || budget.Period(b.Spec.Period) == budget.Run {
-		return []any{""}, false
+// hourlyCells says what the proxies of a Budget cost by the hour in one of its periods.
+func hourlyCells(all change.Inventory) func(v1alpha1.Budget) (_ []any, set bool) {
+	return func(b v1alpha1.Budget) ([]any, bool) {
+		cost := all.HourlyCost(&b, time.Now())
+		if cost == 0 || budget.Period(b.Spec.Period) == budget.Run {
+			return []any{""}, false
+		}
+		return []any{cost.Brief() + "/" + strings.ToLower(string(b.Spec.Period))}, true
 	}
-	return []any{cost.Brief() + "/" + strings.ToLower(string(b.Spec.Period))}, true
 }

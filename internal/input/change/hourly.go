@@ -1,39 +1,38 @@
-package budget
+package change
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	kube "sigs.k8s.io/controller-runtime/pkg/client"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // mostNamed bounds the pools and lists that a message names.
 const mostNamed = 3
 
-// inventory has the pools and Proxies that Budgets can cover.
-type inventory struct {
-	pools   v1alpha1.ProxyPoolList
-	proxies v1alpha1.ProxyList
+// Inventory has the pools and Proxies that Budgets can cover.
+type Inventory struct {
+	Pools   []*v1alpha1.ProxyPool
+	Proxies []*v1alpha1.Proxy
 }
 
-func listInventory(ctx context.Context, c change.Lister, options ...kube.ListOption) (all inventory, _ error) {
-	if err := c.List(ctx, &all.pools, options...); err != nil {
-		return all, err
+func (s state) inventory() (all Inventory) {
+	for _, o := range s {
+		switch o := o.(type) {
+		case *v1alpha1.ProxyPool:
+			all.Pools = append(all.Pools, o)
+		case *v1alpha1.Proxy:
+			all.Proxies = append(all.Proxies, o)
+		}
 	}
-	return all, c.List(ctx, &all.proxies, options...)
+	return all
 }
 
 // group is the proxies of one pool or list that a Budget covers, or a single Proxy.
@@ -62,28 +61,25 @@ func times(a money.Amount, n int) (product money.Amount) {
 	return product
 }
 
-// coverage is the groups that a Budget covers, the dearest by the hour first.
-type coverage []group
-
-// coveredBy counts a pool that b covers as a whole with its wanted size, because its members may not
-// exist yet. Of any other pool, it counts the members.
-func (all inventory) coveredBy(b *v1alpha1.Budget) coverage {
+// groupsOf returns the groups that b covers, the dearest by the hour first. It counts a pool that b
+// covers as a whole with its wanted size, because its members may not exist yet. Of any other pool,
+// it counts the members.
+func (all Inventory) groupsOf(b *v1alpha1.Budget) []group {
 	groups, isWhole := map[string]group{}, map[string]bool{}
 	add := func(name string, n int, price *v1alpha1.Price) {
 		groups[name] = cmp.Or(groups[name], group{name: name}).with(n, price)
 	}
 
-	for i := range all.pools.Items {
-		if pool := &all.pools.Items[i]; pool.Namespace == b.Namespace && change.SelectedShare(b, pool) == 1 {
+	for _, pool := range all.Pools {
+		if pool.Namespace == b.Namespace && SelectedShare(b, pool) == 1 {
 			isWhole[pool.Name] = true
 			add("the pool "+pool.Name, wantedSize(pool), pool.Spec.Template.Spec.Price)
 		}
 	}
 
-	for i := range all.proxies.Items {
-		p := &all.proxies.Items[i]
+	for _, p := range all.Proxies {
 		switch pool, source := p.PoolRef(), p.Spec.Attributes["source"]; {
-		case p.Namespace != b.Namespace || !change.Selects(b, p.Spec.Attributes):
+		case p.Namespace != b.Namespace || !Selects(b, p.Spec.Attributes):
 		case pool != nil && isWhole[pool.Name]:
 		case pool != nil:
 			add("the pool "+pool.Name, 1, p.Spec.Price)
@@ -109,38 +105,48 @@ func wantedSize(pool *v1alpha1.ProxyPool) int {
 	return 0
 }
 
-// hourlyCost returns what the hourly prices add up to in the day or month that includes now.
-func (c coverage) hourlyCost(period v1alpha1.BudgetPeriod, now time.Time) (cost money.Amount) {
-	for _, g := range c {
+// HourlyCost returns what the hourly prices of the proxies that b covers add up to, in the day or
+// month that includes now.
+func (all Inventory) HourlyCost(b *v1alpha1.Budget, now time.Time) (cost money.Amount) {
+	for _, g := range all.groupsOf(b) {
 		cost = cost.Plus(g.perHour)
 	}
-	start, end := budget.Period(period).Around(now)
+	start, end := budget.Period(b.Spec.Period).Around(now)
 	return times(cost, int(end.Sub(start)/time.Hour))
 }
+
+// hourlyCostError says that the hourly prices alone exceed a Budget.
+type hourlyCostError struct{ error }
+
+// ExitCode is the exit code of epx for this error.
+func (hourlyCostError) ExitCode() int { return 2 }
 
 // checkHourlyCost refuses a limit on the cost that the hourly prices exceed by themselves. A limit of
 // 0 passes, because it stops all traffic. The hourly prices belong to no principal, so they do not
 // contradict a Budget for some principals.
-func (c coverage) checkHourlyCost(b *v1alpha1.Budget, now time.Time) error {
+func (all Inventory) checkHourlyCost(b *v1alpha1.Budget, now time.Time) error {
 	limit, _ := money.Parse(string(b.Spec.MaxCost))
-	cost := c.hourlyCost(b.Spec.Period, now)
+	cost := all.HourlyCost(b, now)
 	if limit == 0 || cost <= limit || len(b.Spec.Principals) > 0 {
 		return nil
 	}
 
 	given, period := pricing.LimitOf(&b.Spec), strings.ToLower(string(b.Spec.Period))
-	return exit.Usagef("--limit %s cannot hold, because its proxies cost %s a %s by the hour, "+
-		"which no Budget stops: %s. Raise the limit, choose other proxies with --attr or --pool, "+
-		"or have fewer, as with a pool's --replicas.", &given, cost, period, c.describeSizes())
+	return hourlyCostError{fmt.Errorf("the budget %s cannot hold at %s, because its proxies cost %s a %s by the hour, "+
+		"which no Budget stops: %s. Raise the limit, choose other proxies with --attr or --pool (spec.selector), "+
+		"or have fewer, as with a pool's --replicas", b.Name, &given, cost, period, describeSizes(all.groupsOf(b)))}
 }
 
-// describeSizes names the groups that cost the most by the hour.
-func (c coverage) describeSizes() string {
+// describeSizes names the first groups that cost anything by the hour.
+func describeSizes(groups []group) string {
 	var sizes []string
-	for _, g := range c[:min(len(c), mostNamed)] {
+	for _, g := range groups[:min(len(groups), mostNamed)] {
+		noun := "proxies"
+		if g.size == 1 {
+			noun = "proxy"
+		}
 		if g.perHour > 0 {
-			sizes = append(sizes,
-				fmt.Sprintf("%s has %s for %s an hour", g.name, output.Counted(g.size, "proxy", "proxies"), g.perHour))
+			sizes = append(sizes, fmt.Sprintf("%s has %d %s for %s an hour", g.name, g.size, noun, g.perHour))
 		}
 	}
 	return strings.Join(sizes, ", ")
