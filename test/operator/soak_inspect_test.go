@@ -65,14 +65,6 @@ type inspectedRequest struct {
 	// closes is true if the response ended the connection. lostGateway is true if the gateway was
 	// killed before it responded.
 	closes, lostGateway bool
-	// isLimited is true if the client got the limiting site's own rejection.
-	isLimited bool
-}
-
-// siteAtGateway is a key of soak.servedSites.
-type siteAtGateway struct {
-	site    *inspectedSite
-	gateway *gatewayProcess
 }
 
 // startInspectedClients starts clients of each kind on both gateways. They work until ctx ends.
@@ -172,13 +164,9 @@ func (c *inspectedClient) fetch(round []*inspectedRequest) {
 		expected := c.expects != nil && c.expects(r)
 		switch {
 		case r.err == nil:
-			c.servedSites.Store(siteAtGateway{c.site, c.gateway}, true)
 			c.countPage(r.header, cutOff && !r.lostGateway)
 			c.countFingerprint(r.path, r.header)
 			c.raise("slowest_inspected_page_seconds", time.Since(r.sent).Seconds())
-		case !expected && r.isLimited && c.isNewToGateway():
-			c.count("first_pages_lost", 1)
-			c.note("lost %s%s before its gateway had a page of that site: %v", c.site.address, r.path, r.err)
 		case !expected:
 			lost = true
 			c.count("inspected_pages_lost", 1)
@@ -191,12 +179,6 @@ func (c *inspectedClient) fetch(round []*inspectedRequest) {
 		c.disconnect()
 		idle(c.Context(), time.Second)
 	}
-}
-
-// isNewToGateway reports whether the client's gateway has delivered no page of the client's site.
-func (c *inspectedClient) isNewToGateway() bool {
-	_, hasServed := c.servedSites.Load(siteAtGateway{c.site, c.gateway})
-	return !hasServed
 }
 
 func (c *inspectedClient) countPage(header http.Header, cutOff bool) {
@@ -258,7 +240,6 @@ func (c *inspectedClient) exchange(r *inspectedRequest) (http.Header, error) {
 	}
 	defer resp.Body.Close()
 	r.closes = resp.Close
-	r.isLimited = c.site == c.web.limiting && resp.StatusCode == http.StatusServiceUnavailable && resp.Header.Get("X-Exit") != ""
 
 	if err := rejectionIn(resp); err != nil {
 		return nil, fmt.Errorf("%w: %v", err, resp.Header)
@@ -323,9 +304,5 @@ func (s *soak) checkInspected() {
 		s.wantSome(figure + "_pages")
 		s.atMost(figure+"_pages_lost", s.counts[figure+"_pages_lost"], 0)
 	}
-
-	// The crawl has so many sites that it is broad. A new gateway thus gives a site only a few quick
-	// tries until its first page, and on rare occasions all of them meet the site's limit.
-	s.atMost("first_pages_lost", s.counts["first_pages_lost"], 1)
 	s.print("slowest_inspected_page_seconds", s.counts["slowest_inspected_page_seconds"])
 }

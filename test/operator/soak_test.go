@@ -59,8 +59,6 @@ type soak struct {
 	// killedGateways maps each *gatewayProcess to the time of its SIGKILL or SIGTERM. The entry is
 	// added just before the signal.
 	killedGateways sync.Map
-	// servedSites has a siteAtGateway for each site of which a gateway has delivered a page.
-	servedSites sync.Map
 	// lastProxyKill is set just before the kill.
 	lastProxyKill atomic.Pointer[time.Time]
 
