@@ -22,12 +22,17 @@ func TestAHopelessHostOfABroadCrawlCostsFewRequestsAndNoTime(t *testing.T) {
 	for name, r := range map[string]*rejection{
 		"403": status(403), "a challenge": challenge, "429": status(429), "429 with an end": status(429).with("Retry-After", "60"), "503": status(503), "500": status(500),
 	} {
+		slowest := 3 * time.Second
+		if name == "429" { // The first such hosts get late tries, for the patience of a new crawl.
+			slowest += 5 * time.Second
+		}
+
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(s *setup) check {
 				broadCrawl(s)
 				s.model = when(func(v *visit) bool { return strings.HasSuffix(v.host, "7.test") }, r)
 				return func(r *result) error {
-					if r.slowest > 3*time.Second || len(r.failures) > 0 || !slices.Equal(r.findings, []string{"never_served"}) {
+					if r.slowest > slowest || len(r.failures) > 0 || !slices.Equal(r.findings, []string{"never_served"}) {
 						return fmt.Errorf("the slowest URL took %v, and the gateway's own errors are %v", r.slowest, r.failures)
 					}
 					return bounds{lost: 60, rejected: 60 * 4}.check(r)

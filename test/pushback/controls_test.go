@@ -76,7 +76,7 @@ func TestRestsHarmNoCrawlOfAListThatIsNotBanned(t *testing.T) {
 		}
 	}
 	cases{
-		"forbidden URLs": of(20, func(*setup) model { return pages(oneInTen, forbidden) }, bounds{lost: 30, rejected: 75, took: 45 * time.Second}),
+		"forbidden URLs": of(20, func(*setup) model { return pages(oneInTen, forbidden) }, bounds{lost: 30, rejected: 75 + firstLateTries, took: 45 * time.Second}),
 		"chance":         of(20, func(s *setup) model { return byChance(s.random, 0.1, forbidden) }, bounds{lost: 6, rejected: 70, took: 45 * time.Second}),
 		"a limit":        of(10, func(*setup) model { return bucket(1, 2, forbidden) }, bounds{rejected: 120, took: 90 * time.Second}),
 		"a penalty":      of(10, func(*setup) model { return penalty(2, 10*time.Second, forbidden) }, bounds{rejected: 120, took: 150 * time.Second}),

@@ -60,7 +60,7 @@ func TestOnlyTheFirstURLThatAlwaysGets429UnderALimitGetsManyTries(t *testing.T) 
 	if r.delivered != r.pages-2 || len(r.purchases) > 0 {
 		t.Errorf("want all other pages and no purchase: %v", r)
 	}
-	if tries[firstPacedPage] > 20 || tries[laterPage] > 7 {
-		t.Errorf("the tries of each page are %v, want at most 20 for the first and 7 for the later one", tries)
+	if tries[firstPacedPage] > 22 || tries[laterPage] > 9 {
+		t.Errorf("the tries of each page are %v, want at most 22 for the first and 9 for the later one, with two late tries each", tries)
 	}
 }

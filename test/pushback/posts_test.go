@@ -72,7 +72,7 @@ func TestPostsBuyNothingForALimitOrAForbiddenQuery(t *testing.T) {
 	forbidden := func(r *rejection) func(*setup) bounds {
 		return func(s *setup) bounds {
 			s.model = onlyPages(pages(oneInTen, status(403)), r)
-			return bounds{lost: 20, rejected: 60 + 5*20, took: s.atRate(unlimited)}
+			return bounds{lost: 20, rejected: 60 + 5*20 + firstLateTries, took: s.atRate(unlimited)}
 		}
 	}
 	cases{

@@ -144,7 +144,7 @@ func TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse(t *test
 			})
 			w.addExits("a", "b", "c")
 
-			crawler := w.startInspector().crawler(c.parameters)
+			crawler := w.startInspector().crawler(c.parameters + withoutLateTries)
 			crawler.get("/")
 			for n := range 12 {
 				page := crawler.get(fmt.Sprint("/secret/", n))

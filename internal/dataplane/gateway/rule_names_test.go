@@ -63,7 +63,7 @@ func TestRuleNames_ExplainEachRejectedTryTheStopAndTheControlRequests(t *testing
 	w := newWeb(t, rejectSome)
 	w.addExits("a", "b", "c")
 
-	crawler := w.startInspector().crawler("")
+	crawler := w.startInspector().crawler(withoutLateTries)
 	crawler.get("/")
 	crawler.get("/secret")
 	w.awaitDecisions("/", "200")

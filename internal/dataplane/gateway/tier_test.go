@@ -158,7 +158,7 @@ func TestTiers_ASiteReturnsToThePoolButASessionStays(t *testing.T) {
 func TestTiers_AForbiddenURLGetsOneTryAndProvesNothingAboutTheVendor(t *testing.T) {
 	w, _ := newTiers(t, func(v visit) int { return forbidIf(strings.HasPrefix(v.URL.Path, "/private")) })
 	g := w.startInspector()
-	c := g.crawler("")
+	c := g.crawler(withoutLateTries)
 	c.get("/")
 	const urls = 120
 	for n := range urls {

@@ -97,7 +97,7 @@ func TestVendor_AForbiddenURLCostsNoID(t *testing.T) {
 		}
 	})
 	v := w.addVendor(sticky())
-	c := w.startInspector().crawler("")
+	c := w.startInspector().crawler(withoutLateTries)
 	c.get("/")
 	for range 20 {
 		w.want("the forbidden URL", c.get("/private").String(), "403 2 banned")
@@ -288,7 +288,7 @@ func TestVendor_ForbiddenURLsCostLessThanHalfAsMuchAsPagesAndAllIsCounted(t *tes
 	})
 	v := w.addVendor(sticky())
 	spec := w.setBudget(1e9)
-	c := w.startInspector().crawler("")
+	c := w.startInspector().crawler(withoutLateTries)
 	c.get("/")
 
 	before := v.bytes.Load()

@@ -209,6 +209,10 @@ type crawler struct {
 	header http.Header
 }
 
+// withoutLateTries is the parameter for a test of the usual tries. Late tries take seconds, so they are
+// tested in simulated time, in test/pushback.
+const withoutLateTries = ",wait=0"
+
 func (g inspector) crawler(parameters string) *crawler {
 	user, password, _ := strings.Cut(g.credentials(",inspect"+parameters), ":")
 	return g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(user, password)})

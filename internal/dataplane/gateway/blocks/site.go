@@ -162,6 +162,11 @@ func (s *Site) LimitsWith(sign site.Sign, now time.Time) bool {
 	return s != nil && s.facts.hold(meansLimit, sign, now)
 }
 
+// HitsWorkingURLs reports whether that kind of rejection has lately meant a limit or chance.
+func (s *Site) HitsWorkingURLs(sign site.Sign, now time.Time) bool {
+	return s.LimitsWith(sign, now) || s != nil && s.facts.hold(meansChance, sign, now)
+}
+
 // MayBlameURL reports whether other URLs of the principal have kept getting the kind of rejection that
 // r has got, through exits that work.
 func (s *Site) MayBlameURL(r *RejectedTry, now time.Time) bool {

@@ -60,7 +60,8 @@ type crawl struct {
 	// givenUp counts the hosts that the gateway has given up on, and that have served no page since.
 	givenUp int
 	// example is the last host that the gateway has given up on.
-	example struct{ namespace, host string }
+	example  struct{ namespace, host string }
+	patience patience
 }
 
 func (c *crawl) isBroad(now time.Time) bool { return now.Sub(c.met[c.next]) < memory }
@@ -258,13 +259,14 @@ func (h *Host) TakeConnected(now time.Time) (proxy string) {
 	return proxy
 }
 
-// Served notes that the host has served a page.
-func (h *Host) Served(now time.Time) {
+// Served notes that the host has served a page, whose try began at the time sent.
+func (h *Host) Served(sent, now time.Time) {
 	if h == nil {
 		return
 	}
 	h.served = now
 	h.pages++
+	h.earnPatience(sent, now)
 	h.ends = nil
 	if h.givenUp {
 		h.givenUp = false

@@ -26,7 +26,7 @@ func TestTheEffortFollowsTheCrawl(t *testing.T) {
 	h.GiveUp("ns", AnyExit)
 	want("once it is given up", h, now, Single, 1)
 	want("after the broad crawl", h, now.Add(memory), Full, 0)
-	h.Served(now)
+	h.Served(now, now)
 	want("after a page", h, now, Full, 0)
 	for range fewURLs {
 		h = table.Request("team", "0", now)
@@ -115,7 +115,7 @@ func TestStatedEnd_HoldsForFiveMinutesOrUntilAPage(t *testing.T) {
 	if !holds("a", 4*time.Minute) || holds("a", 5*time.Minute) || holds("b", 0) {
 		t.Error("want the end to hold for its own exit, and for five minutes")
 	}
-	host.Served(now)
+	host.Served(now, now)
 	if holds("a", 0) {
 		t.Error("the end has outlasted a page")
 	}

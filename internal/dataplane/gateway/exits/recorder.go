@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -98,7 +99,9 @@ func (r *recorder) recordResponse() {
 		r.m.record(r.t, blocks.Unwelcome{Sign: o.Summary.Sign}, r.now)
 	default:
 		keepDistantEnd(r.t, o.Summary.RetryAfter, r.now)
-		r.t.corroborated = r.m.evidence.PlatformRejected(&r.t.subject, r.platformResponse(), r.now)
+		if !o.IsLate || r.t.Effort == breadth.Full { // the late tries of dead hosts coincide, like a shared limit
+			r.t.corroborated = r.m.evidence.PlatformRejected(&r.t.subject, r.platformResponse(), r.now)
+		}
 		r.found.Assessment = assess(r.t, o.Earlier, r.now)
 		if newRotationCheck(r.t, o.Summary.Sign, r.now) != nil {
 			r.found.Pool = transport.RejectedPool
@@ -177,7 +180,7 @@ func (r *recorder) recordServed() {
 	m.carryOut(t, m.evidence.PlatformServed(&t.subject, r.platformResponse(), &served, r.now), r.now)
 	req.crawled.Connected(t.spec.Name)
 	if s.Grade == site.Served && !req.isRobots() { // many hosts refuse everything but their robots.txt
-		req.crawled.Served(r.now)
+		req.crawled.Served(t.sent, r.now)
 	}
 	if !req.Page.staysInTier() {
 		m.evidence.Breadth.AddWork(t.client.Principal, cmp.Or(t.subject.PlatformKey().Site, t.Site().Key), r.now)

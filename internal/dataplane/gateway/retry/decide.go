@@ -81,6 +81,9 @@ func (s *State) noteTry(e *Event) {
 	}
 	s.noteErrorPage(e)
 	s.noteOutage(e)
+	if e.cause != nil || e.NoSearch {
+		s.late.mayPass = false
+	}
 	s.probeWait.update(e)
 }
 

@@ -22,6 +22,9 @@ func (s *State) afterRejection(e *Event) Action {
 	if s.isBrief(e) {
 		return s.afterBriefRejection(e)
 	}
+	if s.repeatsVerdict(e) {
+		return stop(s.late.putOff)
+	}
 	if s.inSession() {
 		s.sessionTier.askForVerdict()
 	}

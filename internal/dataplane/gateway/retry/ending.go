@@ -53,11 +53,21 @@ func (s *State) end(e *Event, a Action) Action {
 // action a. It returns a if there is none.
 func (s *State) reprieve(e *Event, a Action) Action {
 	switch {
-	case e.ClientLeft, e.hasResponse():
+	case e.ClientLeft, e.Kind == Opened, e.Kind == Normal:
+		return a
+	case e.Kind == Rejected:
+		return s.tryLate(e, a)
 	case s.outlastsOutage(e):
 		return s.beginRound(e)
 	case s.sessionTier.isInHigherTier(e) && e.Fault.Progress != transport.Answered:
 		return s.moveSessionDown()
+	}
+
+	if late := s.tryLate(e, a); late.Step != giveUp {
+		return late
+	}
+
+	switch {
 	case s.phase == owingResponse && !s.isToldToWaitTooLong(e):
 		return s.beginLastResort(e)
 	case s.outlastsProbes(e) && !s.canReplay(e):

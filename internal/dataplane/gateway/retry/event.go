@@ -73,8 +73,8 @@ type Event struct {
 	// Explanation holds the verdict on a rejected try, and is set for the kind Judged. The verdict
 	// is blocks.Undecided if none was reached in time.
 	exits.Explanation
-	// Took is how long the try and the verdict on its rejection have taken. It is set for the kind
-	// Judged.
+	// Took is how long the try and the verdict on its rejection have taken. It is set for the kinds
+	// Rejected and Judged.
 	Took time.Duration
 
 	// diagnosis is set by Decide, for the kinds Failed and BrokenOff.

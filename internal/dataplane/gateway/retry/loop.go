@@ -61,6 +61,10 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			r.search.GiveUpHost(r.current, r.state.reach())
 		}
 
+		if next.Step.endsRequest() {
+			r.endLateTries(event.Kind)
+		}
+
 		if next.Step == Relay {
 			r.recordRule(event.Kind, &next)
 			return r.relay(conclusion), nil

@@ -26,6 +26,8 @@ var (
 	// forFalseEnd has the pauses for a site that keeps claiming that its limit ends shortly, as
 	// with the same short Retry-After.
 	forFalseEnd = backoff.Doubling{First: 2 * time.Second, Limit: 16 * time.Second}
+	// forLateTry has the pauses before the tries of a request that would otherwise be given up.
+	forLateTry = backoff.Doubling{First: lastPause, Limit: 10 * time.Second}
 )
 
 // lastPause is the pause before the last try of a rate-limited request. Without it, all tries of

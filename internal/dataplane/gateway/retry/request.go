@@ -21,6 +21,10 @@ type Request struct {
 	// Page.BestEffort is set, the client gets the first complete response, and failed tries are
 	// handled like those of a tunnel.
 	exits.Page
+	// Arrived is when the client has begun to wait.
+	Arrived time.Time
+	// IsSubresource says that a browser needs the response for a page.
+	IsSubresource bool
 	// DialTimeout bounds one try to open a tunnel.
 	DialTimeout time.Duration
 }

@@ -129,6 +129,9 @@ const (
 	// Only health probes can tell a broken proxy from a dead host, so the request is repeated for a
 	// few seconds, until they have run.
 	retryDuringProbes Rule = "Retry/await-health-probes"
+	// The usual tries were rejected, but a limit or a restart may have met them all. The request is
+	// repeated after growing pauses, for as long as the crawl's patience lasts.
+	retryLate Rule = "Retry/late-try"
 	// The higher tier has not served the session either, so one more try moves it back down.
 	retrySessionMovesDown Rule = "Retry/session-moves-down"
 	// The request would be given up, but its last response broke off, was late or was too large to

@@ -42,11 +42,13 @@ type run struct {
 func newRun(o *Options, req *pipeline.Request) *run {
 	r, page := &run{o: o, req: req, reason: req.Reason}, pageOf(req)
 	r.state = NewState(Request{
-		Mode:        modeOf(req),
-		Binding:     bindingOf(req),
-		Repeat:      repeatOf(req.Request),
-		Page:        page,
-		DialTimeout: o.DialTimeout,
+		Mode:          modeOf(req),
+		Binding:       bindingOf(req),
+		Repeat:        repeatOf(req.Request),
+		Page:          page,
+		Arrived:       req.Record.Arrived,
+		IsSubresource: req.IsPartOfPage(),
+		DialTimeout:   o.DialTimeout,
 	})
 
 	r.search.Begin(o.Exits, exits.Query{

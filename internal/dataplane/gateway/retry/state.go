@@ -19,6 +19,7 @@ type State struct {
 	phase       phase
 	failures    failures
 	blocked     blockedTries
+	late        lateTries
 	brief       briefEffort
 	sessionTier sessionTier
 	probeWait   probeWait
