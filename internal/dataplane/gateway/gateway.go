@@ -295,7 +295,7 @@ func New(o Options) *Gateway {
 	retries := retry.New(retry.Options{
 		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage,
 		Bodies:      requestbody.NewStore(g.memory.Optional, o.DialTimeout),
-		DialTimeout: o.DialTimeout, Patience: patience, Clock: o.Clock,
+		DialTimeout: o.DialTimeout, CheckAfter: patience, Clock: o.Clock,
 	})
 	resuming := resume.New(runner.Bodies, o.Clock, o.Log, retries)
 	affinities := affinity.New(o.Clock, resuming)

@@ -32,10 +32,10 @@ type Options struct {
 	Bodies   *requestbody.Store
 	// DialTimeout limits one try to open a tunnel, as in Request.
 	DialTimeout time.Duration
-	// Patience is the shortest time without a response after which a control request checks the
+	// CheckAfter is the shortest time without a response after which a control request checks the
 	// try's exit, as in tries.Plan.
-	Patience time.Duration
-	Clock    clock.Clock
+	CheckAfter time.Duration
+	Clock      clock.Clock
 }
 
 // Stage is the last stage of the pipeline. It sends each request through an exit, and retries it

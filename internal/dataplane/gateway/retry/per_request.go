@@ -47,7 +47,7 @@ func (s *State) restrictPaid(p *tries.Plan) {
 	p.Races = false
 	p.Duplicates = 0
 	p.MayGiveUp = false
-	p.Patience = 0
+	p.CheckAfter = 0
 	p.MayResend = false
 	p.Attempt.Filter = nil
 	p.Repeatable = p.Repeatable && s.left(paidTries) > 1

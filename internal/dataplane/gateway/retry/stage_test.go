@@ -235,7 +235,7 @@ func newStage(t testing.TB, fleet *exitstest.Fleet, replies []reply) *retry.Stag
 			Sender: sender, Controls: controls,
 			Bodies: responsebody.NewStore(room, now, logr.Discard()), Clock: now,
 		},
-		DialTimeout: dialTimeout, Patience: dialTimeout * 2 / 3, Clock: now,
+		DialTimeout: dialTimeout, CheckAfter: dialTimeout * 2 / 3, Clock: now,
 	})
 }
 

@@ -102,7 +102,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), Repeatable: s.mayResend(),
 	}
 	if s.checksSilence() {
-		p.Patience = r.o.Patience
+		p.CheckAfter = r.o.CheckAfter
 	}
 
 	p.MayResend = s.Repeat == Always && s.Binding != Pinned && s.left(statedTries) >= 2

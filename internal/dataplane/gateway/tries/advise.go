@@ -58,9 +58,9 @@ type situation struct {
 	// mayDuplicate says that a parallel try may send the request although another try has already
 	// sent it.
 	mayDuplicate bool
-	// patience is the shortest time without a response after which a control request checks the
+	// checkAfter is the shortest time without a response after which a control request checks the
 	// try's exit, as in Plan.
-	patience time.Duration
+	checkAfter time.Duration
 	// mayGiveUp allows aborting a try that still has no response, or whose held body has stopped
 	// arriving, when no other try of the request is running. See Plan.MayGiveUp.
 	mayGiveUp bool
@@ -129,7 +129,7 @@ func advise(s situation) advice {
 }
 
 func (s *situation) isWorthACheck(p progress) bool {
-	return s.patience > 0 && !p.checked && p.step == quality.Waiting && p.inStep >= max(s.patience, s.Overdue)
+	return s.checkAfter > 0 && !p.checked && p.step == quality.Waiting && p.inStep >= max(s.checkAfter, s.Overdue)
 }
 
 // isTooEarly reports whether the request must not be sent again yet, because the site may still be

@@ -79,26 +79,26 @@ func TestAdvise(t *testing.T) {
 func TestAdvise_ChecksTheExitOfASilentTryOnce(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
-		patience, overdue time.Duration
-		try               progress
-		want              action
+		checkAfter, overdue time.Duration
+		try                 progress
+		want                action
 	}{
-		"within the patience": {patience: 10 * s, try: progress{step: quality.Waiting, inStep: 9 * s}},
+		"too early": {checkAfter: 10 * s, try: progress{step: quality.Waiting, inStep: 9 * s}},
 		"after it": {
-			patience: 10 * s, try: progress{step: quality.Waiting, inStep: 10 * s}, want: checkExit,
+			checkAfter: 10 * s, try: progress{step: quality.Waiting, inStep: 10 * s}, want: checkExit,
 		},
 		"not twice": {
-			patience: 10 * s, try: progress{step: quality.Waiting, inStep: 20 * s, checked: true},
+			checkAfter: 10 * s, try: progress{step: quality.Waiting, inStep: 20 * s, checked: true},
 		},
 		"not yet at a slow site": {
-			patience: 10 * s, overdue: 30 * s, try: progress{step: quality.Waiting, inStep: 20 * s},
+			checkAfter: 10 * s, overdue: 30 * s, try: progress{step: quality.Waiting, inStep: 20 * s},
 		},
-		"not while it connects":     {patience: 10 * s, try: progress{step: quality.Connecting, inStep: 12 * s}},
+		"not while it connects":     {checkAfter: 10 * s, try: progress{step: quality.Connecting, inStep: 12 * s}},
 		"not without a further try": {try: progress{step: quality.Waiting, inStep: 20 * s}},
 	} {
 		got := advise(situation{
 			Expectation: quality.Expectation{Overdue: c.overdue},
-			running:     []progress{c.try}, patience: c.patience,
+			running:     []progress{c.try}, checkAfter: c.checkAfter,
 		})
 		if got.action != c.want {
 			t.Errorf("%s: got the action %d, want %d", name, got.action, c.want)

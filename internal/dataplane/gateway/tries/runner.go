@@ -49,9 +49,9 @@ type Plan struct {
 
 	// Inspected says that the gateway classifies the response, for example as a page or a block.
 	Inspected bool
-	// Patience is the shortest time without a response after which a control request checks the
+	// CheckAfter is the shortest time without a response after which a control request checks the
 	// try's exit. It is 0 if the exit is never checked for that reason.
-	Patience time.Duration
+	CheckAfter time.Duration
 	// Repeatable says that the request is sent again if a short body breaks off.
 	Repeatable bool
 	// MayResend is as in send.Order. It applies only to a try that is the first to send the request.

@@ -80,7 +80,7 @@ func (s *supervisor) situationLocked(live []*RoundTrip, now time.Time) situation
 		Expectation: s.plan.Exit.SecondTries().Expectation(), holdTime: s.o.Bodies.Timeouts.HoldTime(s.plan.Principal),
 		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect,
 		mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
-		overlap: s.plan.Overlap, patience: s.plan.Patience,
+		overlap: s.plan.Overlap, checkAfter: s.plan.CheckAfter,
 	}
 	if s.plan.WasCut && !found.Flaky {
 		found.mayGiveUp = false
