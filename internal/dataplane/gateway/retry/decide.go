@@ -48,7 +48,7 @@ func Decide(s State, e Event) (State, Action) {
 	if was.tunnelTest && !s.testsTunnel() {
 		// The tunnel test, which checks whether another exit reaches the site, has ended. The test
 		// may have moved to higher tiers of proxies, but its session has not.
-		s.history.tiers.returnToLowest()
+		s.history.returnToLowest()
 	}
 	return s, a
 }
@@ -158,17 +158,17 @@ func (s *State) afterRefusal(e *Event) Action {
 		return stop(stopBudget)
 	}
 
-	mayGoOn := !e.ClientLeft && !s.testsTunnel()
 	// Without another exit, the exits that have failed may be worth another try.
-	if pause := s.failures.retry; pause > 0 && mayGoOn && e.Now.Add(pause).Before(s.Deadline) {
-		s.failures.retry = 0
-		s.failures.again = false
-		return Action{Step: Retry, Rule: retryFailedExits, next: sameExits, NotBefore: e.Now.Add(pause)}
+	f, a := &s.failures, Action{Step: Retry, Rule: retryFailedExits, next: sameExits}
+	switch resume := e.Now.Add(f.retry); {
+	case e.ClientLeft, s.testsTunnel():
+		return stop(stopNoExit)
+	case f.retry > 0 && resume.Before(s.Deadline):
+		f.retry = 0
+		a.NotBefore = resume
+	case !f.again:
+		return stop(stopNoExit)
 	}
-
-	if s.failures.again && mayGoOn {
-		s.failures.again = false
-		return Action{Step: Retry, Rule: retryFailedExits, next: sameExits}
-	}
-	return stop(stopNoExit)
+	f.again = false
+	return a
 }

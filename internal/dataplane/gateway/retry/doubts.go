@@ -8,40 +8,38 @@ import (
 // one request remembers.
 const maxSetbacks = 16
 
-// doubts holds the failed tries of a request whose cause is not known yet. They count against their
-// proxies once a later try shows that the site works.
-type doubts struct{ exits.Doubts }
-
-// update takes the findings about the latest try. It forgets the earlier failed tries whose cause
+// updateDoubts takes the findings about the latest try. It forgets the earlier failed tries whose cause
 // that try has settled, and adds the try itself if it is a setback, which may count against its
 // proxy later.
-func (d *doubts) update(found *exits.Findings) {
+func (h *history) updateDoubts(found *exits.Findings) {
 	if found.SuspectsSettled {
-		d.forgetSuspects()
+		h.forgetSuspects()
 	}
 	if found.SetbacksSettled {
-		d.Setbacks = nil
+		h.Doubts.Setbacks = nil
 	}
-	d.addSetback(found.Setback)
+	h.addSetback(found.Setback)
 }
 
-func (d *doubts) addSetback(s exits.Setback) {
-	if s.Try != nil && len(d.Setbacks) < maxSetbacks {
-		d.Setbacks = with(d.Setbacks, s)
+func (h *history) addSetback(s exits.Setback) {
+	if s.Try != nil && len(h.Doubts.Setbacks) < maxSetbacks {
+		h.Doubts.Setbacks = with(h.Doubts.Setbacks, s)
 	}
 }
 
-func (d *doubts) addFailure(t *exits.Try, blame exits.Blame) {
+// addDoubt remembers a failed try whose cause is not known yet. It counts against its proxy once a
+// later try shows that the site works.
+func (h *history) addDoubt(t *exits.Try, blame exits.Blame) {
 	switch blame {
 	case exits.BlameUnclear, exits.BlameSuspected:
-		d.Suspects = with(d.Suspects, t)
+		h.Doubts.Suspects = with(h.Doubts.Suspects, t)
 	case exits.BlameCertificate:
-		d.Untrusted = with(d.Untrusted, t)
+		h.Doubts.Untrusted = with(h.Doubts.Untrusted, t)
 	default:
 	}
 }
 
-func (d *doubts) forgetSuspects() {
-	d.Suspects = nil
-	d.Untrusted = nil
+func (h *history) forgetSuspects() {
+	h.Doubts.Suspects = nil
+	h.Doubts.Untrusted = nil
 }

@@ -8,57 +8,55 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
 
-// exclusions has the exits that the next try of a request must not use.
-type exclusions struct{ exits.Exclusions }
-
-func (x *exclusions) exclude(t *exits.Try, until exits.Lapse) {
-	x.Failed = with(x.Failed, exits.Failure{Try: t, Until: until})
+// exclude keeps the next tries of the request from the proxy of t.
+func (h *history) exclude(t *exits.Try, until exits.Lapse) {
+	h.Exclusions.Failed = with(h.Exclusions.Failed, exits.Failure{Try: t, Until: until})
 }
 
-// addFailure excludes the proxy of a try that has got no usable response, unless another connection
+// excludeFailed excludes the proxy of a try that has got no usable response, unless another connection
 // through that proxy may do better.
-func (x *exclusions) addFailure(e *Event, blame exits.Blame, was tryKind) {
+func (h *history) excludeFailed(e *Event, blame exits.Blame, was tryKind) {
 	isWholeProxy := blame.Certain() || blame == exits.BlameRoute
 	switch {
 	case blame == exits.BlameNobody, blame == exits.BlameChance, blame == exits.BlameID, blame == exits.BlameLimit:
 	case blame == exits.BlameRequest:
-		x.Failed = with(x.Failed, exits.Failure{Try: e.Try, Final: true})
+		h.Exclusions.Failed = with(h.Exclusions.Failed, exits.Failure{Try: e.Try, Final: true})
 	case e.Rotating && !isWholeProxy:
 		// Single exits of a vendor often fail, so its proxy stays a candidate.
 	case blame == exits.BlameUnclear && was.inspected && !e.SiteHasWorked:
-		x.exclude(e.Try, exits.SiteWorks)
+		h.exclude(e.Try, exits.SiteWorks)
 	default:
-		x.exclude(e.Try, exits.NeverLapses)
+		h.exclude(e.Try, exits.NeverLapses)
 	}
 }
 
 // readmit lets further tries use the proxies through which the request has already failed.
-func (x *exclusions) readmit() {
-	x.Failed = slices.DeleteFunc(slices.Clone(x.Failed), func(f exits.Failure) bool { return !f.Final })
+func (h *history) readmit() {
+	h.Exclusions.Failed = slices.DeleteFunc(slices.Clone(h.Exclusions.Failed), func(f exits.Failure) bool { return !f.Final })
 }
 
 // pass excludes the exit of a rejected try from the request's further tries, although the cause of
 // the rejection may have been the URL.
-func (x *exclusions) pass(e *Event, was tryKind) {
+func (h *history) pass(e *Event, was tryKind) {
 	switch {
 	case e.Rotating:
-		x.PassedIDs = with(x.PassedIDs, e.Try)
+		h.Exclusions.PassedIDs = with(h.Exclusions.PassedIDs, e.Try)
 	case was.inSession:
-		x.exclude(e.Try, exits.ExitIsServed)
+		h.exclude(e.Try, exits.ExitIsServed)
 	default:
-		x.Passed = with(x.Passed, e.Try)
+		h.Exclusions.Passed = with(h.Exclusions.Passed, e.Try)
 	}
 }
 
 // addVerdict updates the exclusions after the verdict on a rejected try. If passesExit says so,
 // further tries avoid the exit although it was not shown to be the cause of the rejection, because
 // that exit has not helped.
-func (x *exclusions) addVerdict(e *Event, was tryKind) {
+func (h *history) addVerdict(e *Event, was tryKind) {
 	switch e.Basis {
 	case rules.ConcurrentPage, rules.IdleExit:
 		return
 	case rules.EarlierExit:
-		*x = exclusions{exits.Exclusions{Failed: x.Failed}}
+		h.Exclusions = exits.Exclusions{Failed: h.Exclusions.Failed}
 		return
 	case rules.OwnRejection:
 	}
@@ -66,14 +64,14 @@ func (x *exclusions) addVerdict(e *Event, was tryKind) {
 	if e.Verdict == blocks.Paused || e.Verdict == blocks.PausedOnSuspicion {
 		// The request waits for an exit from now on. The exits that it has left earlier are allowed
 		// again, because they may be the only exits that work.
-		x.Passed = nil
+		h.Exclusions.Passed = nil
 	}
 
 	if passesExit(e, was) {
-		x.pass(e, was)
+		h.pass(e, was)
 	}
 	if e.ExitNotCleared || e.Verdict == blocks.Unknown && e.LacksControl {
-		x.Unproven = with(x.Unproven, e.Try)
+		h.Exclusions.Unproven = with(h.Exclusions.Unproven, e.Try)
 	}
 }
 

@@ -72,7 +72,7 @@ func keepsFailing(exit string, f transport.Fault) step {
 		for range maxRepeats + 1 {
 			fails(exit, f)(s)
 		}
-		s.state.history.doubts.Setbacks = nil // they would only lengthen each description
+		s.state.history.Doubts.Setbacks = nil // they would only lengthen each description
 	}
 }
 
@@ -98,7 +98,7 @@ func rejects(exit string, fits bool, verdict blocks.Verdict, changes ...func(*Ev
 		s.state.withheld(fits)
 		if s.last.Step == AwaitVerdict {
 			e = s.current
-			e.Kind, e.Verdict, e.Rejections = Judged, verdict, s.state.history.rejections
+			e.Kind, e.Verdict, e.Rejections = Judged, verdict, s.state.history.Rejections
 			s.decide(e, changes)
 		}
 	}

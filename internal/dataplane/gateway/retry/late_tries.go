@@ -169,8 +169,8 @@ func (s *State) tryLate(e *Event, a Action) Action {
 	if e.Tier > l.tier {
 		s.blocked.wait = exits.NoWait
 	}
-	s.history.tiers.returnToLowest()
-	s.history.tiers.stayAtOrBelow(l.tier)
+	s.history.returnToLowest()
+	s.history.stayAtOrBelow(l.tier)
 	return Action{Step: Retry, Rule: retryLate, next: passedExits, NotBefore: at}
 }
 
@@ -191,7 +191,7 @@ func (r *run) endLateTries(kind Kind) {
 	case l.count > 0:
 		r.search.AddPatience(l.trouble, -r.o.Clock.Since(l.began))
 		if kind == Rejected { // the client gets this try, but the earlier rejections were judged
-			r.search.GiveBack(r.current, r.state.history.rejections)
+			r.search.GiveBack(r.current, r.state.history.Rejections)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			r.state.history.addRejection(r.current.RejectedTry())
 		}
 		if givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail; givesUp {
-			r.search.GiveBack(r.current, r.state.history.rejections)
+			r.search.GiveBack(r.current, r.state.history.Rejections)
 		}
 
 		switch next.Step {

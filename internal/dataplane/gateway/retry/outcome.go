@@ -77,7 +77,7 @@ func (r *run) peerMayHelp(page *message.Head) bool {
 // mayLackRoute reports whether the last try was the request's first through IPv6, and its tier has
 // an exit with another address family.
 func (r *run) mayLackRoute() bool {
-	return r.state.history.mayBeMisrouted() && r.current.HasPeerWithIPv4()
+	return r.state.history.Misrouted == nil && r.current.HasPeerWithIPv4()
 }
 
 // inspect reports the response to an inspected request to package exits, and returns the Event that

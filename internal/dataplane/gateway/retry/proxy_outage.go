@@ -28,7 +28,9 @@ type proxyOutage struct {
 	// tiers records which tiers the request could use before the outage. Each round begins with
 	// those tiers, because the page would otherwise be fetched through a higher, more expensive
 	// tier once the outage is over.
-	tiers tiers
+	tiers exits.Tiers
+	// lastMove is the history's last move to a higher tier before the outage.
+	lastMove tierMove
 	// hostIsForbidden says that the last try was refused by a group that forbids the request's host.
 	// It is kept for each request, so that a first try still makes room at a proxy that is only full.
 	hostIsForbidden bool
@@ -121,7 +123,7 @@ func (s *State) failRound() {
 	}
 
 	if s.outage.state == noOutage {
-		s.outage.tiers = s.history.tiers
+		s.outage.tiers, s.outage.lastMove = s.history.Tiers, s.history.lastMove
 	}
 	s.outage.state = roundFailed
 }
@@ -145,7 +147,7 @@ func (s *State) beginRound(e *Event) Action {
 	s.tries.refund(failedTries)
 	s.failures = failures{last: s.failures.last, wait: exits.WaitForAny, stale: s.failures.stale}
 	s.blocked.wait = exits.WaitForAny
-	s.history.tiers = o.tiers
-	s.history.doubts.forgetSuspects()
+	s.history.Tiers, s.history.lastMove = o.tiers, o.lastMove
+	s.history.forgetSuspects()
 	return Action{Step: Retry, Rule: retryProxyOutage, next: sameExits, NotBefore: resume}
 }

@@ -143,13 +143,12 @@ func (s *State) nextTry() tryKind {
 // Need returns the requirements for the exit of the next try. The caller must not change the slices
 // in the result.
 func (s *State) Need() exits.Need {
-	need := exits.Need{
-		Wait:       exits.WaitForAny,
-		TunnelTest: s.testsTunnel(),
-		Responded:  s.blocked.responded,
-		LastResort: s.phase == lastResort,
-	}
-	s.history.fill(&need)
+	need := s.history.Need
+	need.Wait = exits.WaitForAny
+	need.TunnelTest = s.testsTunnel()
+	need.Responded = s.blocked.responded
+	need.LastResort = s.phase == lastResort
+	need.Returns = s.history.link == linkReturning
 	if s.inspected() {
 		need.Wait = s.blocked.wait
 		need.Tiers.Extra = s.blocked.extra

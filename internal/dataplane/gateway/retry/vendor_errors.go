@@ -15,7 +15,7 @@ func (e *Event) isVendorsLimit() bool {
 // next try through that vendor by vendorPause, or for as long as the vendor is paused, and refuses
 // that try once the request's wait is over.
 func (s *State) afterVendorsLimit(e *Event) Action {
-	s.history.limit = exits.EarlierLimit{Try: e.Try, Until: e.Now.Add(vendorPause)}
+	s.history.Limit = exits.EarlierLimit{Try: e.Try, Until: e.Now.Add(vendorPause)}
 	switch {
 	case e.isFinal():
 		// A site can imitate the vendor's response, so a request with side effects is not sent again.
