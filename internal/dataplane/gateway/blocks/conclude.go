@@ -95,6 +95,11 @@ func (o *observation) confirm(x *exit, check *Check, e exitEvent, end checkEnd) 
 		o.emit(Probe{x.Exit})
 	}
 
+	// A bad URL that tests a paused exit takes the one request that the limit has room for, so that
+	// its control request meets the limit after a pause of any length. The next test must go alone.
+	isLimit := o.knows(meansLimit, e.sign)
+	testedByBadURL := x.served && x.rejectionRun.pauses > 0 && len(check.waiting) > 0 && o.suspectsURL(check.waiting[0])
+
 	o.group(x.Group).comparison.addFailedTest(x.ID, o.now)
 	o.move(x, e)
 
@@ -111,7 +116,7 @@ func (o *observation) confirm(x *exit, check *Check, e exitEvent, end checkEnd) 
 	}
 
 	o.finish(x, check, end)
-	o.scheduleTests(x, check, last && !o.knows(meansLimit, e.sign))
+	o.scheduleTests(x, check, last && !isLimit || testedByBadURL && isLimit)
 }
 
 // explainByExit follows the finding that the exit has caused r. Neither r nor the request's earlier

@@ -199,6 +199,11 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	o.conclude(x, check, skipped.Then, nil)
 }
 
+// suspectsURL reports whether bad URLs get the kind of rejection of r, or its own URL has got it before.
+func (m moment) suspectsURL(r *RejectedTry) bool {
+	return m.knows(meansBadURL, r.Sign) || r.isSuspect()
+}
+
 // checkFor returns a new check of the exit x, for which the rejection r waits.
 func (m moment) checkFor(x *exit, r *RejectedTry) *Check {
 	check := newCheck(whyRejected, r.Exit, r.Origin, m.controlFor(r))

@@ -307,9 +307,9 @@ func (m moment) learnOfBan(g *group, sign site.Sign) {
 
 // scheduleTests decides which request tests whether x, which has just been paused or banned, works
 // again. Usually that is the next client request, because a page costs the site no more than a
-// control request. check is the one that could test x instead, and last says that the rejected
-// request could not be repeated.
-func (o *observation) scheduleTests(x *exit, check *Check, last bool) {
+// control request. check is the one that could test x instead, and lacksTester says that the
+// rejected request could not be repeated, or is unfit for the test.
+func (o *observation) scheduleTests(x *exit, check *Check, lacksTester bool) {
 	run := &x.rejectionRun
 	lastingAfter := o.site.lastingAfter(run, o.now)
 	willEnd := run.statesEnd() || o.knows(statesTrueEnds, run.sign)
@@ -318,7 +318,7 @@ func (o *observation) scheduleTests(x *exit, check *Check, last bool) {
 	// A cache can serve a page to a banned address, and a request that times out would wait too long
 	// for its next try.
 	mayBeCached := run.sign.Outcome == site.Refused && !o.knows(meansLimit, run.sign)
-	requestWillNotDo := mayDecideBan || mayBeCached || run.sign == site.Timeout || last
+	requestWillNotDo := mayDecideBan || mayBeCached || run.sign == site.Timeout || lacksTester
 	pauseNeedsControl := x.phase == paused && requestWillNotDo && run.end.Sub(o.now) <= model.LongestPause
 	needsControl := x.phase == banned || pauseNeedsControl
 	hasControl := check.trusted || check.Control.Source > model.FrontPage
