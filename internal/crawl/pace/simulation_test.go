@@ -248,14 +248,14 @@ func (w *world) send(g *replica, c *crawler) {
 	w.carryOut(g, effects)
 	c.rejections = append(c.rejections, r)
 	c.request.Request = retry.Request{
-		Mode: retry.InspectedInTunnel, Repeat: retry.Always,
+		Mode: retry.InspectedInTunnel, Repeat: retry.Always, MaxTries: site.DefaultMaxTries,
 		Page: exits.Page{Deadline: w.time().Add(time.Hour)},
 	}
 
+	c.request, _ = retry.Decide(c.request, retry.Event{Kind: retry.Rejected, Sign: rejection.Sign, Now: w.time()})
 	var next retry.Action
 	c.request, next = retry.Decide(c.request, retry.Event{
-		Kind: retry.Judged, Explanation: exits.Explanation{Diagnosis: r.Diagnosis},
-		MaxTries: site.DefaultMaxTries, Now: w.time(),
+		Kind: retry.Judged, Explanation: exits.Explanation{Diagnosis: r.Diagnosis}, Now: w.time(),
 	})
 	c.busy = max(c.busy, next.NotBefore.Sub(epoch))
 }
