@@ -72,12 +72,8 @@ type rejection struct {
 // be nil. sent is when the request was sent.
 func (x *exit) served(p *Platform, sent time.Time) {
 	x.last = p
-	if p == nil { // Hosts that reject everybody must not look like a hosting platform with a shared limit.
-		if i := slices.IndexFunc(x.rejections, func(r rejection) bool {
-			return r.platform == nil && !r.host.served
-		}); i >= 0 {
-			x.rejections = slices.Delete(x.rejections, i, i+1)
-		}
+	if p == nil {
+		x.cancelRejection()
 		return
 	}
 
@@ -95,6 +91,14 @@ func (x *exit) served(p *Platform, sent time.Time) {
 		default:
 			r.refute(sent)
 		}
+	}
+}
+
+// cancelRejection lets a page from a host of no known platform cancel one rejection by a host that has
+// served none. Hosts that reject everybody would otherwise add up to a platform with a shared limit.
+func (x *exit) cancelRejection() {
+	if i := slices.IndexFunc(x.rejections, func(r rejection) bool { return r.platform == nil && !r.host.served }); i >= 0 {
+		x.rejections = slices.Delete(x.rejections, i, i+1)
 	}
 }
 

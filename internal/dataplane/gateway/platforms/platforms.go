@@ -241,7 +241,10 @@ func (c *crawl) named(r *Response) *Platform {
 func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 	h := r.Host
 	isFirstPage := isPage && !h.served
-	if !isFirstPage && h.platform == nil && r.Named == "" { // Most responses need no further work.
+	if !isFirstPage && h.platform == nil && r.Named == "" { // Most responses need no new record.
+		if c := t.crawls[crawlKey{r.Principal, r.Namespace}]; isPage && c != nil && c.exits[r.Exit] != nil {
+			c.exits[r.Exit].cancelRejection()
+		}
 		return
 	}
 

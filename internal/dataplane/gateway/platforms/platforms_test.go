@@ -161,6 +161,21 @@ func TestComplete_SuggestsOnlyAFieldThatTellsTheHostsFromOthers(t *testing.T) {
 	}
 }
 
+func TestComplete_SuggestsNothingForAnExitThatKeepsGettingPages(t *testing.T) {
+	s := newScene()
+	for n := range 10 {
+		s.serve(fmt.Sprint("served-", n), "", message.Field{Name: "Server", Value: "Acme"})
+	}
+	for n := range 2 * manyHosts {
+		s.reject(fmt.Sprint("dead-", n), tooMany, 0)
+		s.serve(fmt.Sprint("served-", n%10), "")
+	}
+
+	if found := s.Complete(nil, nil, s.now); len(found) > 0 {
+		t.Errorf("got the findings %+v, want none", found)
+	}
+}
+
 func TestComplete_NamesALimitingPlatformOnceWhetherOrNotItsRateIsKnown(t *testing.T) {
 	measured := gatewayapi.Finding{
 		Namespace: "ns", Principal: "crawler", Platform: site.Shopify, Conclusion: gatewayapi.Limits, Sign: "429",
