@@ -87,9 +87,8 @@ func traitsOf(req *message.Request) Traits {
 }
 
 func purposeOf(req *message.Request) purpose {
-	// The query parameter transport=polling marks a long poll of socket.io.
 	if req.Upgrades() || contains(req, "Accept", "text/event-stream") ||
-		strings.Contains(req.Path, "transport=polling") {
+		asksToWait(req.Path) || contains(req, "Prefer", "wait=") { // RFC 7240 defines the latter.
 		return forEvents
 	}
 	if destination := req.Find("Sec-Fetch-Dest"); destination != nil {

@@ -12,18 +12,21 @@ type urlTraits struct {
 	hasQuery       bool
 	hasCredentials bool
 	isRandom       bool
+	isPoll         bool
 }
 
 func traitsOfURL(url string) urlTraits {
 	return urlTraits{
 		isFrontPage: url == "/", hasQuery: strings.Contains(url, "?"),
-		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url),
+		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url), isPoll: asksToWait(url),
 	}
 }
 
 // mayBeUsedUp reports whether fetching the URL may use it up, because it is probably signed or
-// names a cursor.
-func (t urlTraits) mayBeUsedUp() bool { return t.hasCredentials || t.isRandom && t.hasQuery }
+// names a cursor. Repeating an old poll can end the client's current one.
+func (t urlTraits) mayBeUsedUp() bool {
+	return t.hasCredentials || t.isPoll || t.isRandom && t.hasQuery
+}
 
 // hasCredentialParameter reports whether a parameter of url is named like a credential. It also
 // looks after semicolons, where Java's servers put their session ID.
