@@ -34,7 +34,8 @@ func NewUnban(f *factory.Factory) *cobra.Command {
 		Long: `End the cooldowns of one exit, those for one site, or those of one exit for one
 site. Gateways also try the exits again that they have quarantined, and the pools
 and lists that the site has blocked. With --target, the rate that was learned
-for the site is forgotten, and the warning of an unknown block page ends.`,
+for the site is forgotten, and the warning of an unknown block page ends. If the
+site is still down, its requests then fail at once instead of holding the crawl.`,
 		Example: `  epx unban 203.0.113.9
   epx unban --target shop.example`,
 		Args:              cmdline.AtMostOneArgument,

@@ -210,6 +210,8 @@ type Unban struct {
 	Exits map[string]bool
 	// Groups has the names of the groups.
 	Groups map[string]bool
+	// NamesSite says that the order is for this site, and not for all sites of the exits.
+	NamesSite bool
 }
 
 // Rotation says that a proxy seems to change its address, so that each of its connections counts as an

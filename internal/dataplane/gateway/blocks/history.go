@@ -79,6 +79,8 @@ type suspectedOutage struct {
 	// response, or zero.
 	paused site.Sign
 	tests  outageTests
+	// isReleased says that a user has ended the hold for this outage.
+	isReleased bool
 }
 
 // looksDown reports whether the last exit was paused for an error or a failed connection, and not

@@ -214,6 +214,9 @@ func (o *observation) unban(e Unban) {
 
 	clear(s.facts)
 	s.logins = logins.Table{}
+	if e.NamesSite && !s.Overview().DownSince.IsZero() {
+		s.history.suspectedOutage.isReleased = true
+	}
 
 	for id, x := range s.exits {
 		if e.Exits[id] && x.phase != confirming {

@@ -136,6 +136,8 @@ type Overview struct {
 	// DownSince is since when every try has failed or found the site unreachable, even through the
 	// exit that worked last. It is usually zero.
 	DownSince time.Time
+	// IsReleased says that a user wants no request to wait for the end of that outage.
+	IsReleased bool
 }
 
 // Overview returns the overview of s.
@@ -147,6 +149,7 @@ func (s *Site) Overview() Overview {
 	o := Overview{Reached: s.history.hasServed()}
 	if outage := &s.history.suspectedOutage; outage.looksDown() && !s.lastExitWorks() {
 		o.DownSince = outage.since
+		o.IsReleased = outage.isReleased
 	}
 	return o
 }

@@ -54,6 +54,7 @@ func (m moment) siteView(x *exit) rules.Site {
 		HasServed:       h.hasServed(),
 		ServesOthers:    m.othersServe(x),
 		EndWasConfirmed: h.nextEndTest.After(m.now),
+		IsReleased:      m.site.Overview().IsReleased,
 		Rejections:      h.rejections.Rejections(),
 		FalseRejections: h.falseRejections.Rejections(),
 	}

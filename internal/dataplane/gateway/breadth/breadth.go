@@ -43,7 +43,7 @@ type Table struct {
 	crawls map[string]*crawl
 	work   map[string]work
 	// lastPages has when each site last served a principal, except for the site in its work.
-	lastPages fair.LRU[siteKey, time.Time]
+	lastPages fair.LRU[siteKey, siteWork]
 }
 
 type hostKey struct {

@@ -75,6 +75,8 @@ type pause struct {
 	site string
 	// down is since when the site has been down (blocks.Overview.DownSince), or zero.
 	down time.Time
+	// isReleased says that a user has ended the hold for that outage.
+	isReleased bool
 	// hopeless says that the host has never served, and is a small one of a broad crawl.
 	hopeless bool
 	// namespace is that of the exit.
@@ -89,7 +91,7 @@ func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Availability) pause {
 	site := cmp.Or(c.request.crawled.Platform().KeyIn(namespace), c.siteKey(namespace).Site)
 	overview := c.known(namespace).Overview()
 	return pause{
-		until: s.Until, stated: s.Stated, site: site, down: overview.DownSince,
+		until: s.Until, stated: s.Stated, site: site, down: overview.DownSince, isReleased: overview.IsReleased,
 		hopeless: !overview.Reached && c.effort(namespace) != breadth.Full, namespace: namespace,
 	}
 }
@@ -107,6 +109,8 @@ func (c *chooser) forPause(p pause) time.Time {
 func (c *chooser) forFirstWait(p pause) time.Time {
 	switch {
 	case p.hopeless && c.need.Responded: // such a request gets only quick retries
+		return c.now
+	case p.isReleased:
 		return c.now
 	case p.isOutage():
 		return timing.Earliest(c.request.Page.Deadline, p.down.Add(c.client.Wait))
@@ -136,7 +140,7 @@ func (c *candidates) waitsOutPause(p pause) bool {
 	case p.hopeless:
 		// A broad crawl has other hosts, even if none of them has just served it.
 		return false
-	case p.isOutage() && !c.m.evidence.Breadth.IsInterrupted(c.client.Principal, p.site, p.down, c.now):
+	case p.isReleased, p.isOutage() && !c.m.evidence.Breadth.IsInterrupted(c.client.Principal, p.site, p.down, c.now):
 		// Nothing suggests that the site will come back soon.
 		return false
 	}

@@ -156,7 +156,7 @@ func TestMonitor_SaysOnceHowLongAnOutageCanHoldTheCrawl(t *testing.T) {
 		"a rate limit":               {shop("limits", 0), onePage, 0, 0},
 	} {
 		got := follow(t, c.giveUpAfter, always(losses.Progress{Waiting: 1}, c.row), c.before...)
-		if strings.Count(got, "for up to an hour. --give-up-after") != c.want {
+		if strings.Count(got, "for up to an hour. A shorter --wait") != c.want {
 			t.Errorf("%s: the lines are %q, want %d about the outage", name, got, c.want)
 		}
 	}

@@ -144,6 +144,10 @@ func TestMonitor(t *testing.T) {
 			inspected, []step{{request, 170}, {page, 1}},
 			start + `no page for 10s: 1 request waits .*\nno page for 30s.*\nno page for 1m30s.*\nthe crawl goes on after 2m50s\nend`,
 		},
+		"an outage": {
+			inspected, []step{{request, 460}},
+			start + `(no page for (10s|30s|1m30s|3m30s|5m30s|7m30s): .*\n){6}end`,
+		},
 		"errors are no pages": {
 			inspected, []step{{request, 6}, {failure, 1}, {request, 6}, {failure, 5}},
 			start + `no page for 10s.*1 request has ended with an error\nend`,

@@ -112,6 +112,7 @@ func (a *outageAdvice) poll(ctx context.Context, c *counts, waited time.Duration
 	}
 
 	a.given = true
-	o.Say(host + " seems to be down, so each request waits as long as it may instead of failing at once. " +
-		"If the site does not come back, that holds the crawl for up to an hour. --give-up-after ends such a run sooner")
+	o.Say(host + " seems to be down, so each request uses up its --wait instead of failing at once. " +
+		"If the site does not come back, that can hold the crawl for up to an hour. " +
+		"A shorter --wait gets past the site's URLs sooner, and --give-up-after ends such a run")
 }

@@ -12,6 +12,9 @@ const (
 	// Each further line needs a wait that is noticeFactor times as long, so that a slow crawl does
 	// not print two lines for each page.
 	noticeFactor = 3
+	// longestSilence bounds the time between two lines about one wait, which an outage can prolong to
+	// an hour.
+	longestSilence = 2 * time.Minute
 	// resetAfter is the time after a line from which a new wait is reported as early as the first.
 	resetAfter = 10 * time.Minute
 )
@@ -52,7 +55,8 @@ func (s *stall) advance(c *counts) (_ news, waited time.Duration) {
 	}
 
 	s.waited += pollInterval
-	if s.waited < max(firstNotice, noticeFactor*s.lastNotice) {
+	isOverdue := min(s.waited, s.sinceNotice) >= longestSilence
+	if s.waited < max(firstNotice, noticeFactor*s.lastNotice) && !isOverdue {
 		return noNews, 0
 	}
 

@@ -39,6 +39,11 @@ var LastTry = newTable("LastTry", []Rule[Judged, Ending]{
 		When: func(v Judged) bool { return v.Request.OldCookies && v.Ruling.Verdict.LeavesURLInDoubt() },
 	},
 	{
+		// The site is still down, and a user has ended the hold for its outage with epx unban.
+		Name: "outage-is-released",
+		When: func(v Judged) bool { return v.Site.IsReleased },
+	},
+	{
 		// The URL has failed twice, and retries have not helped others with this kind of rejection.
 		Name: "retries-are-in-vain",
 		When: func(v Judged) bool {

@@ -180,6 +180,8 @@ type Site struct {
 	// EndWasConfirmed says that a control request has been told to wait for model.LongEnd or longer, or
 	// that a request has tested whether a stated end is true. It holds for up to model.LongestPause.
 	EndWasConfirmed bool
+	// IsReleased says that the site is down, and that a user wants no request to wait for it.
+	IsReleased bool
 	// Rejections counts the rejected requests among the last model.RecentTries.
 	Rejections int
 	// FalseRejections counts the rejections, among the last model.RecentTries tries, whose URL has

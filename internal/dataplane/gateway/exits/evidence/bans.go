@@ -169,7 +169,7 @@ func (b *Bans) Unban(unbans []Unban, now time.Time) {
 		for _, name := range [...]string{u.Target, u.Site} {
 			key := blocks.Key{Namespace: u.Proxy.Namespace, Site: name}
 			if byTarget[key].Exits == nil {
-				byTarget[key] = blocks.Unban{Exits: map[string]bool{}, Groups: map[string]bool{}}
+				byTarget[key] = blocks.Unban{Exits: map[string]bool{}, Groups: map[string]bool{}, NamesSite: u.Target != ""}
 			}
 			byTarget[key].Exits[u.Proxy.ID] = true
 			byTarget[key].Groups[u.Proxy.Group] = true

@@ -1,0 +1,87 @@
+package gateway_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	clocktesting "k8s.io/utils/clock/testing"
+)
+
+// dyingShop is a web whose host shop.test has served some pages, and then fails.
+type dyingShop struct {
+	inspector
+	clock *clocktesting.FakeClock
+	// lost counts the requests for shop.test that have ended since.
+	lost atomic.Int32
+}
+
+const deadURLs = 30
+
+// crawlDyingShop fetches that many pages of another host, and then the shop's list in the background.
+func crawlDyingShop(t *testing.T, pagesElsewhere int, wait time.Duration) *dyingShop {
+	var isDown atomic.Bool
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		if isDown.Load() {
+			rw.WriteHeader(http.StatusBadGateway)
+		}
+	})
+	w.addExits("a", "b")
+	s := &dyingShop{}
+	s.inspector, s.clock = w.startStoppedInspector()
+
+	c := s.crawler(fmt.Sprint(",wait=", wait.Seconds()))
+	for n := range pagesElsewhere {
+		c.get("https://news.test" + numbered(n))
+	}
+	for n := range 5 {
+		c.get(numbered(n))
+	}
+
+	isDown.Store(true)
+	w.background(func(ctx context.Context) {
+		for n := range deadURLs {
+			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "https://shop.test"+numbered(100+n), nil)
+			if resp, err := c.Do(req); err == nil {
+				resp.Body.Close()
+				s.lost.Add(1)
+			}
+		}
+	})
+	return s
+}
+
+func (s *dyingShop) hasPassed() bool { return s.lost.Load() == deadURLs }
+
+// runFor lets that much time pass, unless the crawl gets past the shop sooner.
+func (s *dyingShop) runFor(d time.Duration) {
+	end := s.clock.Now().Add(d)
+	s.web.advanceUntil(s.clock, d, "the time passes", func() bool { return s.hasPassed() || s.clock.Now().After(end) })
+}
+
+func TestSortedLists_GetPastASiteThatDies(t *testing.T) {
+	const wait = 70 * time.Second // For a minute, the other host's last page prevents any hold.
+	s := crawlDyingShop(t, 20, wait)
+	s.runFor(10 * wait)
+	if !s.hasPassed() {
+		t.Errorf("only %d of the dead site's URLs have ended", s.lost.Load())
+	}
+}
+
+func TestSortedLists_UnbanEndsTheHoldForAnOutage(t *testing.T) {
+	const wait = 300 * time.Second
+	s := crawlDyingShop(t, 0, wait)
+	s.runFor(30 * time.Second)
+	if s.lost.Load() > 2 {
+		t.Fatal("the outage has not held the crawl")
+	}
+
+	s.must(s.client.ClearTarget(t.Context(), "", "shop.test"))
+	s.runFor(wait / 2)
+	if !s.hasPassed() {
+		t.Errorf("only %d of the dead site's URLs have ended", s.lost.Load())
+	}
+}
