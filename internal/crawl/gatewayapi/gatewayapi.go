@@ -220,6 +220,9 @@ type LeaseRequest struct {
 	// PassOver names proxies that a session gets only if their tier has no other proxy. Unlike
 	// Avoid, it does not move an existing session.
 	PassOver []string `json:"passOver,omitempty"`
+	// AnyCountry says that a session which has to move should not prefer the country of its exit,
+	// because the site may refuse that country.
+	AnyCountry bool `json:"anyCountry,omitzero"`
 }
 
 // Refusal says why there is no lease.

@@ -146,11 +146,11 @@ func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
 	if len(g.roster.blocks) > 0 && c.target.Host != "" {
 		unblocked := c.query()
 		unblocked.Skip = g.roster.blocks.blockedFor(g.o.Sites(), c.target)
-		if best, _ := g.pickAmong(unblocked, c, now); best != nil {
+		if best, _ := g.pickNearby(unblocked, c, now); best != nil {
 			return best, picker.Refusal{}
 		}
 	}
-	return g.pickAmong(c.query(), c, now)
+	return g.pickNearby(c.query(), c, now)
 }
 
 // pickAmong picks among the proxies that match q. Within a tier, it prefers the proxies that are not in

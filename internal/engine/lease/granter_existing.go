@@ -66,6 +66,7 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 		return outcome{err: g.journal.whyWithheld()}, true
 	}
 
+	s.country = countryOf(p)
 	g.leases.setTTL(r, c.TTL, now)
 	r.heldBy(c.Gateway, now)
 	resumed := r.lease(p)

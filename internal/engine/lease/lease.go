@@ -148,6 +148,8 @@ type Session struct {
 	PreviousExit *VendorExit
 	// MoveTo is the proxy that the session should get if it has to move.
 	MoveTo types.NamespacedName
+	// AnyCountry says that the session should not prefer the country of its proxy if it has to move.
+	AnyCountry bool
 	// Replaces is the ID of a lease that the gateway releases, so that the session can take over
 	// its slot on the proxy MoveTo.
 	Replaces string

@@ -59,6 +59,7 @@ func (t *leaseTable) grant(s *seat, c *claim, now time.Time) *record {
 		if previous := t.sessions.bind(r, c.keyName(), c.Session.Selector); previous != nil {
 			t.retire(previous, finishConnections, now)
 		}
+		r.session.country = countryOf(s.proxy)
 	} else if c.Key != "" {
 		r.key = c.keyName()
 		r.body = c.Body

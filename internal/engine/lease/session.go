@@ -21,6 +21,9 @@ type session struct {
 	lastID string
 	// proxy is the proxy of the lease lastID. It can be unknown after a restart.
 	proxy types.NamespacedName
+	// country is that of the proxy, or "" if it is unknown. After a restart, it is unknown until the
+	// session is used again.
+	country string
 	// before is the session's previous lease, the one before its current or last lease (lastID). It
 	// can be unknown after a restart.
 	before stay

@@ -46,7 +46,7 @@ func (g *gatewayProtocol) acquireLease(x *exchange, r *http.Request, gateway str
 		req.Session = lease.Session{
 			ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target,
 			Strict: in.Strict, Previous: previous, Replaces: in.Replaces,
-			MoveTo: req.Session.MoveTo,
+			MoveTo: req.Session.MoveTo, AnyCountry: in.AnyCountry,
 		}
 
 		if e := in.PreviousExit; e != nil {

@@ -1,9 +1,10 @@
 // Package affinity keeps the inspected requests that belong together on one exit, as one connection
 // through a tunnel would: a redirect with the request that follows it (redirects.go), a login with
 // the requests that carry its cookies, and the requests of a connection whose links are tied to an
-// address (connection.go). All other requests rotate. The package also tells the client of a
-// session when the session has moved to another exit (moves.go), and notices a browser that needs a
-// session (browsers.go) and a login that reaches several replicas (split_logins.go).
+// address (connection.go). A POST prefers the exit of the GET before it (proven.go). All other
+// requests rotate. The package also tells the client of a session when the session has moved to
+// another exit (moves.go), and notices a browser that needs a session (browsers.go) and a login that
+// reaches several replicas (split_logins.go).
 //
 // Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start
 // no login. A replica remembers the last 65,536 URLs and cookies, and forgets them at a restart.
@@ -32,7 +33,7 @@ const (
 	exitWait = 10 * time.Second
 	// loginTime is how long the cookie of a login is remembered after its last use.
 	loginTime = time.Hour
-	// maxEntries bounds the table of redirects and the table of cookies, each separately.
+	// maxEntries bounds each table of the Stage.
 	maxEntries = 1 << 16
 )
 
@@ -43,6 +44,7 @@ type Stage struct {
 	clock     clock.PassiveClock
 	redirects redirects
 	cookies   *table[*exits.Affinity]
+	strict    strictSites
 	browsers  browsers
 	split     splitLogins
 	findings  *findings
@@ -52,7 +54,7 @@ type Stage struct {
 func New(c clock.PassiveClock, next pipeline.Stage) *Stage {
 	found := &findings{}
 	return &Stage{
-		next: next, clock: c, redirects: newRedirects(maxEntries),
+		next: next, clock: c, redirects: newRedirects(maxEntries), strict: newStrictSites(),
 		cookies:  newTable[*exits.Affinity](maxEntries, loginTime, fromLastUse),
 		browsers: browsers{salt: maphash.MakeSeed(), findings: found},
 		split:    splitLogins{findings: found}, findings: found,
@@ -73,8 +75,14 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if conn != nil && req.Affinity == nil {
 		conn.direct(req, req.Record.Arrived)
 	}
+	if req.Proven != (exits.Ref{}) && s.strict.has(req) {
+		req.Proven = exits.Ref{}
+	}
 
 	resp, failed := s.next.RoundTrip(ctx, req)
+	if req.Proven != (exits.Ref{}) {
+		s.strict.observe(req, resp, s.clock.Now())
+	}
 	if failed != nil {
 		return nil, failed
 	}
@@ -88,7 +96,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	s.learn(req, &resp.Head, login, redirect)
 	// A crawler can ask for robots.txt between a page and its links, and that file has no signed links.
 	if conn != nil && !blocks.IsRobots(req.Path) {
-		conn.served(req)
+		conn.served(req, resp)
 	}
 	return resp, nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
@@ -37,6 +38,7 @@ type connection struct {
 	// links counts the requests for possibly signed URLs that have been kept on this client
 	// connection's last exit since another exit was last tested.
 	links int
+	proof proof
 }
 
 type owner struct {
@@ -61,7 +63,7 @@ func connectionOf(req *pipeline.Request) *connection {
 
 // direct keeps req on the exit that the client connection c used last, if the site's links have
 // proved to work only through that exit. Otherwise, if req is for a link that may be signed for one
-// address, it names that exit as the one to use for a retry.
+// address, it names that exit as the one to use for a retry. It also sets req.Proven.
 func (c *connection) direct(req *pipeline.Request, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,6 +72,7 @@ func (c *connection) direct(req *pipeline.Request, now time.Time) {
 		return
 	}
 
+	req.Proven = c.proof.follow(req)
 	isTied, isLink := c.returns >= returnsToTie, req.Traits.MayBeSigned()
 	if isTied && isLink {
 		c.links++
@@ -85,9 +88,14 @@ func (c *connection) direct(req *pipeline.Request, now time.Time) {
 }
 
 // served updates the record of the connection after a normal response to req.
-func (c *connection) served(req *pipeline.Request) {
+func (c *connection) served(req *pipeline.Request, resp *message.Response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	if c.owner != ownerOf(req) {
+		c.proof = proof{}
+	}
+	c.proof.observe(req, resp)
 
 	exit := req.LastTry.Ref()
 	switch {

@@ -63,12 +63,13 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 		req.MoveTo = client.Pin
 	}
 
-	if p := c.following.exit.Proxy; p != nil {
+	if p := cmp.Or(c.following.exit.Proxy, c.favorite.Proxy); p != nil {
 		req.MoveTo = p.Spec.Name
 	}
 	if c.inSession() {
 		c.noteReasonToLeave()
 		req.PassOver = poorExits(&c.candidates)
+		req.AnyCountry = c.mayLeaveCountry()
 	}
 
 	if t := c.need.Successor; t != nil && c.inSession() {

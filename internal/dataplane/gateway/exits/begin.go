@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
@@ -152,7 +153,7 @@ func (t *Try) beginTest() bool {
 
 // exitOf returns the exit of a new try through p. l is the lease under which p is used, or nil.
 func (c *chooser) exitOf(p *inventory.Proxy, l *inventory.Lease) inventory.Exit {
-	isDeclared, followed := p.Spec.Rotating != nil, c.following.exit
+	isDeclared, followed := p.Spec.Rotating != nil, cmp.Or(c.following.exit, c.favorite)
 	switch {
 	case p.Rotation() == nil, !isDeclared && !c.inspected():
 		return inventory.Exit{Proxy: p}

@@ -51,6 +51,8 @@ type chooser struct {
 	// at a rate-limited site.
 	escapes   bool
 	following affinityResult
+	// favorite is the exit that the last choice has preferred (favoriteIn), or zero.
+	favorite inventory.Exit
 }
 
 func (c *chooser) prepare(need *Need) {
@@ -76,6 +78,7 @@ func (c *chooser) left() time.Duration { return c.deadline.Sub(c.now) }
 func (c *chooser) decide() choice {
 	v := c.m.view
 	login := v.LoginOf(c.client)
+	c.favorite = inventory.Exit{}
 	var local choice
 	switch {
 	case !v.IsFresh(c.now):

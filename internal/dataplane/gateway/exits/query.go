@@ -34,6 +34,9 @@ type Query struct {
 	Affinity *Affinity
 	// LastExit is the exit to which the request goes back if Need.Returns is set.
 	LastExit Ref
+	// Proven, unless it is zero, is an exit that has just served the client. The request cannot be
+	// repeated, and so prefers that exit to one that may be rejected.
+	Proven Ref
 	// Barred has the namespaces whose exits must not be used.
 	Barred []string
 	// Undelayed says that no Crawl-delay of a robots.txt applies to the request.

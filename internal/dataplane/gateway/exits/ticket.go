@@ -79,6 +79,9 @@ func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	if asksForPerRequest(c) {
 		text += "$"
 	}
+	if c.request.Proven != (Ref{}) {
+		text += "?"
+	}
 	if scope.Separate != nil { // a section or owner with its own limit has its own paused exits
 		text += "!" + scope.Key.Site
 	}
@@ -253,7 +256,7 @@ func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy,
 func (k *ticket) isLastChoice(p *inventory.Proxy) bool {
 	c := k.candidates
 	isFailing := c.isAvoided(p) || p.Record.Backlog.IsStalled(c.request.Host, c.now)
-	return isFailing || c.isDistrusted(p) || c.isRiskyFor(k.searchUse(), c.standing(anyExitOf(p)))
+	return isFailing || c.isDistrusted(p) || c.mustNotTryOut(p) || c.isRiskyFor(k.searchUse(), c.standing(anyExitOf(p)))
 }
 
 func (k *ticket) searchUse() searchUse {

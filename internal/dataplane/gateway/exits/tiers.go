@@ -19,6 +19,13 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 			return useTry(t)
 		}
 
+		if c.favorite = c.favoriteIn(tier, suits); c.favorite.Proxy != nil {
+			if c.favorite.Proxy.Capped {
+				return choice{action: ask}
+			}
+			return useTry(c.begin(c.favorite.Proxy, nil))
+		}
+
 		var p *inventory.Proxy
 		if !c.knownHeldBack(tier) {
 			if p = c.otherFamily(matching, tier, proxies, suits); p == nil {

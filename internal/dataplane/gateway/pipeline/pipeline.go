@@ -41,6 +41,9 @@ type Request struct {
 	// LastExit, unless it is zero, is the exit through which the request is tried next if it is
 	// refused, because its URL may be signed for that exit.
 	LastExit exits.Ref
+	// Proven, unless it is zero, is the exit that a request which cannot be repeated prefers, because
+	// it has just served the client's connection.
+	Proven exits.Ref
 	// Barred has the namespaces whose exits the request may not use because of a Site.
 	Barred []string
 	// BarredBy is the error response that says why a Site forbids the request to use the exits of

@@ -54,7 +54,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 	r.search.Begin(o.Exits, exits.Query{
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client,
 		Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
-		Received: req.Record.Arrived, LastExit: req.LastExit, PerRequest: perRequestUseOf(req),
+		Received: req.Record.Arrived, LastExit: req.LastExit, Proven: req.Proven, PerRequest: perRequestUseOf(req),
 		Repeatable: r.state.Repeat == Always && req.Reason == send.First,
 	})
 

@@ -43,6 +43,11 @@ type Move struct {
 // can be empty.
 func (s *Session) Leaves(cause gatewayapi.MoveCause) { s.leaving = cmp.Or(s.leaving, cause) }
 
+// WasRejected reports whether the session must leave its exit because of a site.
+func (s *Session) WasRejected() bool {
+	return s.leaving == gatewayapi.MovedRejected || s.leaving == gatewayapi.MovedCooldown
+}
+
 // Stays clears the reason for leaving the exit that Leaves has recorded.
 func (s *Session) Stays() { s.leaving = "" }
 

@@ -1,0 +1,55 @@
+package exits
+
+import (
+	"cmp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+)
+
+// favoriteIn returns the exit that the request prefers to all others of that tier, or zero. Unlike the
+// exit of an Affinity, it is never waited for, and it keeps no request from a cheaper tier.
+func (c *chooser) favoriteIn(tier policy.Tier, suits proxyTest) inventory.Exit {
+	isUsable := func(p *inventory.Proxy) bool {
+		return p.Tier == tier && c.isEligible(anyExitOf(p), unseen|unwanted|unavailable) && suits(p) &&
+			!c.isSecondChoice(p) && !c.isAvoided(p)
+	}
+
+	if e, found := c.find(c.request.Proven.name); found && isUsable(e.Proxy) && c.isEligible(e, heldBack) {
+		return e
+	}
+
+	// A session moves to the exit that has passed its tunnel test.
+	if !c.need.TunnelTest || c.need.Leaving == nil || c.mayLeaveCountry() {
+		return inventory.Exit{}
+	}
+	country := countryOf(c.need.Leaving.exit.Proxy)
+	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(tier)) {
+		if country != "" && countryOf(p) == country && isUsable(p) {
+			p.GiveWay()
+			return anyExitOf(p)
+		}
+	}
+	return inventory.Exit{}
+}
+
+func countryOf(p *inventory.Proxy) string {
+	return cmp.Or(p.Spec.Attributes[policy.Country], p.Spec.ObservedCountry)
+}
+
+// mayLeaveCountry reports whether the country of the session's exit may be why the session must move.
+// That is so if the site has rejected the exit, or if a second exit has failed the request too.
+func (c *candidates) mayLeaveCountry() bool {
+	s := c.m.inventory.Leases.SessionOf(c.request.Client, c.now)
+	return len(c.need.Exclusions.Failed) > 1 || s != nil && s.WasRejected()
+}
+
+// mustNotTryOut reports whether the request should leave p to other requests, because it cannot be
+// repeated and the site is not known to serve p.
+func (c *candidates) mustNotTryOut(p *inventory.Proxy) bool {
+	if c.request.Proven == (Ref{}) {
+		return false
+	}
+	standing := c.standing(anyExitOf(p))
+	return standing.Test || standing.Trial || !c.known(p.Spec.Namespace).HasServed(p.Spec.ID)
+}
