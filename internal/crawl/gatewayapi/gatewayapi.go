@@ -62,6 +62,8 @@ type Update struct {
 	Spent  []SpentExit `json:"spent,omitempty"`
 	// Budgets is set in the initial snapshot, and whenever a Budget changes.
 	Budgets *budget.Set `json:"budgets,omitzero"`
+	// Memory is set in the initial snapshot, and from time to time if it has changed.
+	Memory *Memory `json:"memory,omitzero"`
 	// Recent holds queries for the gateway's recent requests. The gateway sends one RecentResponse
 	// for each query.
 	Recent []RecentQuery `json:"recent,omitempty"`
@@ -315,6 +317,8 @@ type Report struct {
 	// ProxyFindings lists what the gateway has found out about its proxies, and replaces its
 	// previous list. It is left out if Uncounted is set.
 	ProxyFindings []ProxyFinding `json:"proxyFindings,omitempty"`
+	// Treatments are for the operator's Memory. They are only hints, so a gateway sends each once.
+	Treatments []Treatment `json:"treatments,omitempty"`
 	// Lifted names exits that this gateway has banned, and that work again. The operator ends the
 	// cooldown of such an exit, unless a client has reported the exit too.
 	Lifted []Ban `json:"lifted,omitempty"`
