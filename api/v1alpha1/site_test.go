@@ -29,6 +29,8 @@ func TestSite_AcceptsValidSpecs(t *testing.T) {
 		`hosts: ["*", localhost, a_b.example, 1password.example, xn--bcher-kva.example, 192.0.2.1, "2001:db8::1"]`,
 		`cooldown: 30m, maxTries: 1, controlPath: "/?page=1", passthrough: true, insecureSkipVerify: true, rules: []`,
 		`refuse: [image, font, media, style, script, all], robots: {userAgent: MJ12bot}, passthrough: true`,
+		`expect: [{text: price}, {pattern: '^$|"price": ?\d', pathPrefix: /api/}]`,
+		`expect: [` + strings.Repeat(`{pattern: `+long[:512]+`},`, 16) + `]`,
 		`refuse: [], robots: {userAgent: archive.org_bot}`,
 		`hosts: null, hostsWithHeader: {name: X-Shop}`,
 		`hosts: null, hostsWithHeader: {name: Server, contains: "Shop front"}`,
@@ -42,6 +44,16 @@ func TestSite_AcceptsValidSpecs(t *testing.T) {
 		}
 		if err := kube(t).Get(t.Context(), client.ObjectKeyFromObject(u), &v1alpha1.Site{}); err != nil {
 			t.Errorf("%.200s does not decode: %v", fields, err)
+		}
+	}
+}
+
+// CEL cannot catch the error of a regular expression, so this message mentions its rule.
+func TestSite_RejectsAnInvalidPatternWithItsFieldAndTheReason(t *testing.T) {
+	_, err := create(t, newNamespace(t), site(t, `expect: [{text: a}, {pattern: "a("}]`))
+	for _, want := range []string{"spec.expect[1].pattern", "missing closing )", "RE2 syntax"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }
@@ -65,6 +77,9 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 	for _, c := range []struct{ fields, field, want string }{
 		{`hosts: []`, "hosts", "at least 1"},
 		{`hosts: null, hostsWithHeader: {name: "Server:"}`, "hostsWithHeader.name", "without a colon"},
+		{`expect: [{pattern: ` + strings.Repeat("a", 513) + `}]`, "expect[0].pattern", "512"},
+		{`expect: [{text: a, pattern: a}]`, "expect[0]", "either text or pattern"},
+		{`expect: [{pathPrefix: /a}]`, "expect[0]", "either text or pattern"},
 		{`cooldown: 1d`, "cooldown", "must be a duration"},
 		{`cooldown: 0s`, "cooldown", "between 1s and 720h"},
 		{`maxTries: 0`, "maxTries", "greater than or equal to 1"},

@@ -80,7 +80,7 @@ type SiteSpec struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +optional
 	Rules []SiteRule `json:"rules,omitempty"`
-	// expect lists texts that good HTML pages have. Unless a rule matches, a page with the status 200 or 202 that lacks one of them is
+	// expect lists texts or patterns that good pages have. Unless a rule matches, a page with the status 200 or 202 that lacks one of them is
 	// retried and marked as banned. That bans an exit only if a page that had the text has lost it.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
@@ -164,14 +164,22 @@ const (
 	LearningDisabled Learning = "Disabled"
 )
 
-// ExpectedText is a text that good HTML pages have.
+// ExpectedText describes what good pages have, as a text or as a pattern.
+// +kubebuilder:validation:XValidation:rule="has(self.text) != has(self.pattern)",message="must have either text or pattern"
 type ExpectedText struct {
 	// text must occur in the decompressed body. It is compared as UTF-8, and case matters. A body that the gateway has not read to its
 	// end is accepted.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
-	// +required
-	Text string `json:"text"`
+	// +optional
+	Text string `json:"text,omitempty"`
+	// pattern is a regular expression in RE2 syntax that must match somewhere in the decompressed body, such as
+	// `class="price">\d|Sold out`. An entry has either text or pattern.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:XValidation:rule="''.matches(self) in [true, false]",message="must be a regular expression in RE2 syntax"
+	// +optional
+	Pattern string `json:"pattern,omitempty"`
 	// pathPrefix is how the path and query of those pages begin, as the client has sent them. Defaults to every page.
 	// +optional
 	PathPrefix PathPrefix `json:"pathPrefix,omitempty"`

@@ -28,7 +28,9 @@ func TestCreate_ListFlagsTakeCommas(t *testing.T) {
 		"site shop.example --banned-text sorry,/b":                 `"bodyContains":"sorry,/b"`,
 		"site shop.example --expect a,b --expect c":                `"expect":[{"text":"a,b"},{"text":"c"}]`,
 		"site shop.example --expect-path /p --expect a":            `"expect":[{"text":"a","pathPrefix":"/p"}]`,
-		"budget team --limit 5/day --principal b,a":                `"principals":["a","b"]`,
+		"site a.example --expect a --expect-pattern b|c --expect-path /a --expect d --expect-path /d": `"expect":[` +
+			`{"text":"a","pathPrefix":"/a"},{"pattern":"b|c","pathPrefix":"/a"},{"text":"d","pathPrefix":"/d"}]`,
+		"budget team --limit 5/day --principal b,a": `"principals":["a","b"]`,
 	} {
 		code, stdout, stderr := offline(t, "", strings.Fields("create "+line+" --dry-run -o json")...)
 		if got := strings.Join(strings.Fields(stdout), ""); code != 0 || !strings.Contains(got, want) {
@@ -43,7 +45,9 @@ func TestCreateSite_RejectsAnUnusableExpectation(t *testing.T) {
 		"--expect-path /a":               "needs --expect",
 		"--expect a --expect-path a":     "must begin with /",
 		"--expect a --expect-path /a,/b": "takes one path",
-		"--expect a --expect-path /a --expect b --expect-path /b": "takes one path",
+		"--expect-pattern a(":            `"--expect-pattern" flag: error parsing regexp: missing closing )`,
+		"--expect-path /a --expect a --expect-path /b --expect b":            "before it",
+		"--expect a --expect-path /a --expect b --expect-path /b --expect c": "after it",
 	} {
 		code, _, stderr := offline(t, "", strings.Fields("create site shop.example --dry-run "+flags)...)
 		if code != exit.Invalid || !strings.Contains(stderr, want) {

@@ -94,10 +94,11 @@ spec:
                   rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
               expect:
                 description: |-
-                  expect lists texts that good HTML pages have. Unless a rule matches, a page with the status 200 or 202 that lacks one of them is
+                  expect lists texts or patterns that good pages have. Unless a rule matches, a page with the status 200 or 202 that lacks one of them is
                   retried and marked as banned. That bans an exit only if a page that had the text has lost it.
                 items:
-                  description: ExpectedText is a text that good HTML pages have.
+                  description: ExpectedText describes what good pages have, as a text
+                    or as a pattern.
                   properties:
                     pathPrefix:
                       description: pathPrefix is how the path and query of those pages
@@ -108,6 +109,16 @@ spec:
                       - message: must begin with /; percent-encode spaces and characters
                           outside ASCII
                         rule: self.matches('^/[!-~]*$')
+                    pattern:
+                      description: |-
+                        pattern is a regular expression in RE2 syntax that must match somewhere in the decompressed body, such as
+                        `class="price">\d|Sold out`. An entry has either text or pattern.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a regular expression in RE2 syntax
+                        rule: '''''.matches(self) in [true, false]'
                     text:
                       description: |-
                         text must occur in the decompressed body. It is compared as UTF-8, and case matters. A body that the gateway has not read to its
@@ -115,9 +126,10 @@ spec:
                       maxLength: 1024
                       minLength: 1
                       type: string
-                  required:
-                  - text
                   type: object
+                  x-kubernetes-validations:
+                  - message: must have either text or pattern
+                    rule: has(self.text) != has(self.pattern)
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic

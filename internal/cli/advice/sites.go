@@ -75,7 +75,7 @@ func textWarnings(s *v1alpha1.Site) (warnings []string) {
 
 	for _, e := range s.Spec.Expect {
 		checkPrefix(string(e.PathPrefix))
-		checkCharacters(e.Text)
+		checkCharacters(e.Text + e.Pattern)
 	}
 
 	for _, prefix := range s.Spec.RepeatablePosts {

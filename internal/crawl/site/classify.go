@@ -139,5 +139,9 @@ func containsFold(s, part string) bool {
 // IsOwnRule reports whether the name of a Classification's rule or of a Sign refers to a rule or an
 // expected text that the user has written in a Site.
 func IsOwnRule(name string) bool {
-	return strings.HasPrefix(name, "rules[") || strings.HasPrefix(name, "expect[")
+	return strings.HasPrefix(name, "rules[") || IsExpectation(name)
 }
+
+// IsExpectation reports whether the name of a Classification's rule or of a Sign refers to an entry
+// of a Site's expect.
+func IsExpectation(name string) bool { return strings.HasPrefix(name, expectPrefix) }

@@ -5,16 +5,37 @@ import (
 	"hash/maphash"
 	"net/http"
 	"slices"
-	"strconv"
+	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// ExpectedText is a text that must appear in every good HTML page whose path begins with
-// PathPrefix.
+// ExpectedText describes every good page whose path begins with PathPrefix. It has either a Text that
+// must appear in the page, or a Pattern in RE2 syntax that must match somewhere in it.
 type ExpectedText struct {
 	Text       string `json:"text"`
+	Pattern    string `json:"pattern,omitzero"`
 	PathPrefix string `json:"pathPrefix,omitzero"`
+}
+
+const (
+	// expectPrefix begins the name of each entry of Spec.Expect.
+	expectPrefix = "expect"
+	// maxQuoted is how many bytes of the user's text a name quotes. The operator keeps 64 bytes of a
+	// Sign's name.
+	maxQuoted = 44
+)
+
+// name returns how messages refer to e, such as expect 'class="price"'.
+func (e ExpectedText) name() string {
+	quoted := CleanTitle(e.Text + e.Pattern)
+	if len(quoted) > maxQuoted {
+		quoted = strings.ToValidUTF8(quoted[:maxQuoted], "") + "…"
+	}
+	if e.Pattern != "" {
+		return expectPrefix + " pattern '" + quoted + "'"
+	}
+	return expectPrefix + " '" + quoted + "'"
 }
 
 func (e ExpectedText) appliesTo(path string) bool {
@@ -34,6 +55,15 @@ var expectLimits = [...]int{BodyLimit, 512 << 10, 4 << 20}
 // largeSearches is a semaphore that bounds how many bodies are decoded beyond BodyLimit at once. A
 // goroutine that has acquired it waits for nothing but the CPU.
 var largeSearches = make(chan struct{}, 4)
+
+// reserve blocks until limit bytes may be decoded, and returns the function that ends the reservation.
+func reserve(limit int) (release func()) {
+	if limit <= BodyLimit {
+		return func() {}
+	}
+	largeSearches <- struct{}{}
+	return func() { <-largeSearches }
+}
 
 // CheckExpected searches the page for the texts that the Site expects, and returns summary updated
 // with the result. body returns the content that has arrived, as it was sent. It is called at most
@@ -56,7 +86,7 @@ func (s Site) CheckExpected(
 			summary.Has = id
 			return summary
 		case whole && sent.Complete:
-			name := "expect[" + strconv.Itoa(missing) + "]"
+			name := s.Spec.Expect[missing].name()
 			sign := Sign{Outcome: Refused, Name: name, NeedsGET: true, Lacks: id}
 			return Summary{
 				Classification: Classification{Result: Banned, Rule: name},
@@ -93,13 +123,19 @@ func isWholePage(req *message.Request, response *message.Head) bool {
 // firstMissing returns the index of the first expected text that is missing from the first limit
 // bytes of a page, or -1. whole says that those bytes are the complete decoded content of sent.
 func (s Site) firstMissing(path string, response *message.Head, sent []byte, limit int) (position int, whole bool) {
-	if limit > BodyLimit {
-		largeSearches <- struct{}{}
-		defer func() { <-largeSearches }()
-	}
+	defer reserve(limit)()
 	content, whole := decodeWhole(response, sent, limit)
-	isMissing := func(e ExpectedText) bool { return e.appliesTo(path) && !bytes.Contains(content, []byte(e.Text)) }
+	isMissing := func(e ExpectedText) bool { return e.appliesTo(path) && s.isMissing(e, content, whole) }
 	return slices.IndexFunc(s.Spec.Expect, isMissing), whole
+}
+
+// isMissing reports whether content lacks e. A pattern is matched only against a whole content, so
+// that a large page is searched once, and $ means its end.
+func (s Site) isMissing(e ExpectedText, content []byte, whole bool) bool {
+	if e.Pattern == "" {
+		return !bytes.Contains(content, []byte(e.Text))
+	}
+	return !whole || s.patterns.get(e.Pattern).isMissingFrom(content)
 }
 
 // TextSet is a set of expected texts, with one bit for each index in Spec.Expect.

@@ -41,9 +41,9 @@ func TestExpect_JudgesOnlyPages(t *testing.T) {
 		body, want string
 	}{
 		{"GET /", head(200, htmlType), "<footer>", "has"},
-		{"GET /", head(200, htmlType), "<FOOTER>", "expect[0]"},
-		{"GET /", head(202, htmlType), "", "expect[0]"},
-		{"GET /book/1", head(200, htmlType), "<footer>", "expect[1]"},
+		{"GET /", head(200, htmlType), "<FOOTER>", "expect '<footer'"},
+		{"GET /", head(202, htmlType), "", "expect '<footer'"},
+		{"GET /book/1", head(200, htmlType), "<footer>", "expect 'price'"},
 		{"GET /book/1", head(200, htmlType), "price<footer>", "has"},
 		{"GET /free", head(200, htmlType), "", ""},
 		{"GET /robots.txt", head(200, htmlType), "", ""},
@@ -71,7 +71,7 @@ func TestExpect_OnlyAWholeBodyLacksAText(t *testing.T) {
 			want     string
 		}{
 			"at the end":     {c.encode(slices.Concat(long, []byte("<footer>"))), true, "has"},
-			"missing":        {without, true, "expect[0]"},
+			"missing":        {without, true, "expect '<footer'"},
 			"still arriving": {without, false, ""},
 			"cut":            {without[:len(without)/2], true, ""},
 			"a bomb":         {c.encode(make([]byte, 5<<20)), true, ""},

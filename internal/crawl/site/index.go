@@ -46,6 +46,8 @@ type Site struct {
 	// shared lists the hosts that share cooldowns. It is a pointer so that Site values can be
 	// compared with ==.
 	shared *[]string
+	// patterns has the compiled patterns of Spec.Expect. It can be nil.
+	patterns *patterns
 }
 
 // NewIndex indexes specs, which must not change afterwards.
@@ -63,7 +65,7 @@ func NewIndex(specs []*Spec) *Index {
 
 // add makes spec the governing Site of each of its hosts that no earlier Site has claimed.
 func (x *Index) add(spec *Spec) {
-	named := Site{Spec: spec, Key: spec.Namespace + "/" + spec.Name, shared: new([]string)}
+	named := Site{Spec: spec, Key: spec.Namespace + "/" + spec.Name, shared: new([]string), patterns: new(patterns)}
 	for _, host := range spec.Hosts {
 		key := scopedHost{spec.Namespace, host}
 		if _, taken := x.winners[key]; taken || host == "" {

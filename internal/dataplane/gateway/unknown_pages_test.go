@@ -210,6 +210,6 @@ func TestRuleMatchesAll_PagesOutsideItsPathDoNotExcuseAMistypedText(t *testing.T
 	w.want("another page", fmt.Sprint(crawler.get("/list").StatusCode), "200")
 	eventually.True(t, "the finding names the text", func() bool {
 		crawler.get("/product/" + rand.Text())
-		return w.findingOf(w.client, "rule_matches_all").Sign == "expect[0]"
+		return w.findingOf(w.client, "rule_matches_all").Sign == "expect 'prise'"
 	})
 }

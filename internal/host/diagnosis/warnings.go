@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"runtime"
-	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -27,7 +26,7 @@ func Warnings(findings []client.SiteFinding) (warnings []Warning) {
 // Behaviour is as in Site.
 func (w Warning) Behaviour() string {
 	responses := counted(w.Responses, "response", "responses") + " in the last " + span(w.Seconds)
-	if w.Conclusion == string(gatewayapi.RuleMatchesAll) && strings.HasPrefix(w.Sign, "expect[") {
+	if w.Conclusion == string(gatewayapi.RuleMatchesAll) && site.IsExpectation(w.Sign) {
 		return "has served no page with its expected text, and the likely cause is " +
 			w.Sign + " of its Site, which has rejected all " + responses
 	}

@@ -34,15 +34,14 @@ type CreateOptions struct {
 	name    string
 	waiting await.Flags
 	// spec has the fields that a flag sets directly.
-	spec        v1alpha1.SiteSpec
-	from        string
-	hosts       []string
-	expect      []string
-	expectPaths []string
-	cooldown    time.Duration
-	maxTries    int32
-	noLearning  bool
-	dryRun      bool
+	spec       v1alpha1.SiteSpec
+	from       string
+	hosts      []string
+	expect     expectFlags
+	cooldown   time.Duration
+	maxTries   int32
+	noLearning bool
+	dryRun     bool
 }
 
 // NewCreate returns the command epx create site.
@@ -60,6 +59,7 @@ one rule, print the Site with --dry-run, edit it and use epx apply.
 The rates hold across all gateways. An uninspected tunnel counts as one request.`,
 		Example: `  epx create site shop.example --banned-text 'id="captcha"'
   epx create site books.example --expect 'class="price"' --expect-path /book/
+  epx create site api.example --expect-pattern '"price": ?\d' --expect-path /items/ --expect '"hits"' --expect-path /search
   epx create site news.example --rate 20/s --rate-per-exit 30/m
   epx create site everywhere --host '*' --robots examplebot --refuse image,font,media
   epx create site storefronts --hosts-with-header 'X-Powered-By:Storefront'
@@ -83,10 +83,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 		"instead of --host: the hosts that send this header, as `NAME[:TEXT]`, may share one limit; allows no other setting",
 		o.setHostsWithHeader)
 	registerRuleFlags(flags, &o.spec.Rules)
-	flags.StringArrayVar(&o.expect, "expect", nil,
-		"`TEXT` that every good HTML page has; a page without it is retried and marked; can be repeated")
-	flags.StringArrayVar(&o.expectPaths, "expect-path", nil,
-		"path `PREFIX` of the pages to which --expect applies (default: every page)")
+	o.expect.register(flags)
 	flags.DurationVar(&o.cooldown, "cooldown", 0,
 		"how long a banned exit is not used for the site (default: the operator's --cooldown-window)")
 	flags.Int32Var(&o.maxTries, "max-tries", site.DefaultMaxTries,

@@ -3,7 +3,6 @@ package site
 import (
 	"errors"
 	"reflect"
-	"slices"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -27,7 +26,7 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 	}
 
 	object := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Name: o.name}, Spec: o.spec}
-	expected, err := o.expectedTexts()
+	expected, err := o.expect.entries()
 	if err != nil {
 		return nil, err
 	}
@@ -86,28 +85,6 @@ func checkPlatform(spec v1alpha1.SiteSpec) error {
 		return nil
 	}
 	return exit.Usagef("--hosts-with-header cannot be combined with --host or any other setting; put those in a separate Site, for the hosts by name or for *")
-}
-
-func (o *CreateOptions) expectedTexts() (all []v1alpha1.ExpectedText, _ error) {
-	var prefix v1alpha1.PathPrefix
-	switch {
-	case slices.Contains(o.expect, ""):
-		return nil, exit.Usagef("--expect needs a text that every good page has")
-	case len(o.expectPaths) == 0:
-	case len(o.expect) == 0:
-		return nil, exit.Usagef("--expect-path needs --expect")
-	case len(o.expectPaths) > 1, len(splitPaths(o.expectPaths[0])) > 1:
-		return nil, exit.Usagef("--expect-path takes one path; for several, print the Site with --dry-run, edit it and use epx apply")
-	case !strings.HasPrefix(o.expectPaths[0], "/"):
-		return nil, exit.Usagef("--expect-path must begin with /")
-	default:
-		prefix = v1alpha1.PathPrefix(o.expectPaths[0])
-	}
-
-	for _, text := range o.expect {
-		all = append(all, v1alpha1.ExpectedText{Text: text, PathPrefix: prefix})
-	}
-	return all, nil
 }
 
 func siteHost(given string) (v1alpha1.SiteHost, error) {

@@ -35,6 +35,7 @@ func Object(spec *site.Spec) v1alpha1.Site {
 	for _, e := range spec.Expect {
 		out.Expect = append(out.Expect, v1alpha1.ExpectedText{
 			Text:       e.Text,
+			Pattern:    e.Pattern,
 			PathPrefix: v1alpha1.PathPrefix(e.PathPrefix),
 		})
 	}

@@ -26,7 +26,9 @@ func Spec(s *v1alpha1.Site) *site.Spec {
 		spec.Rules = append(spec.Rules, site.Rule{Match: matchOf(rule.Match), Result: site.Result(rule.Result)})
 	}
 	for _, e := range s.Spec.Expect {
-		spec.Expect = append(spec.Expect, site.ExpectedText{Text: e.Text, PathPrefix: string(e.PathPrefix)})
+		spec.Expect = append(spec.Expect, site.ExpectedText{
+			Text: e.Text, Pattern: e.Pattern, PathPrefix: string(e.PathPrefix),
+		})
 	}
 
 	for _, prefix := range s.Spec.RepeatablePosts {

@@ -3,7 +3,6 @@ package pagewatch
 import (
 	"reflect"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -85,7 +84,7 @@ func (s *Stage) countBlocked(req *pipeline.Request) {
 	h := s.hostLocked(req)
 	if h.rule.name != name {
 		h.rule = ruleMatches{name: name, since: h.seen, refuted: h.rule.refuted, found: h.rule.found}
-		if strings.HasPrefix(name, "expect[") {
+		if site.IsExpectation(name) {
 			h.rule.texts = h.spec.TextsAt(req.Path)
 		}
 	}
