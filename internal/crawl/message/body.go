@@ -25,9 +25,19 @@ type Prefix struct {
 	// Content is valid until the body is streamed or closed.
 	Content  []byte
 	Complete bool
+	// Abrupt says that a complete body has ended as AbruptEnd describes.
+	Abrupt bool
 	// Err is set if reading the body has failed before its end.
 	Err error
 }
+
+// AbruptEnd returns the trailer of a body that has ended with its TLS connection, without the alert
+// close_notify. Such a body may have been cut, but many servers never send the alert (RFC 9112,
+// section 9.8). The trailer is never forwarded as a field.
+func AbruptEnd() []Field { return []Field{{Kind: HopByHop}} }
+
+// IsAbruptEnd reports whether trailer has come from AbruptEnd. No field that was received lacks a name.
+func IsAbruptEnd(trailer []Field) bool { return len(trailer) == 1 && trailer[0].Name == "" }
 
 // Sink receives one body. Only Flush blocks.
 type Sink interface {
@@ -54,7 +64,9 @@ type Buffer struct {
 }
 
 // Peek implements Body.
-func (b *Buffer) Peek(int, time.Duration) Prefix { return Prefix{Content: b.Content, Complete: true} }
+func (b *Buffer) Peek(int, time.Duration) Prefix {
+	return Prefix{Content: b.Content, Complete: true, Abrupt: IsAbruptEnd(b.Trailer)}
+}
 
 // Stream implements Body.
 func (b *Buffer) Stream(sink Sink) error {

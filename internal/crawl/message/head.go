@@ -26,6 +26,8 @@ type Head struct {
 	// Length is the number of bytes in the body, Chunked or UntilClose. An HTTP/2 site may send a
 	// different number of bytes than it has announced.
 	Length int64
+	// IsWhole says that a body of the length UntilClose has arrived, and is known to be complete.
+	IsWhole bool
 }
 
 // Find returns the first field with the given name, or nil.

@@ -148,7 +148,23 @@ func decodeGzip(encoded []byte, limit int) ([]byte, bool) {
 			return start, false
 		}
 	}
-	return readPrefix(r, limit)
+	return readPrefix(gzipMembers{r, stream}, limit)
+}
+
+// gzipMembers reads the members of a gzip stream. Like browsers, it ignores other bytes after a
+// member, such as the line break that a script prints last.
+type gzipMembers struct {
+	member *gzip.Reader
+	stream *bytes.Reader
+}
+
+func (g gzipMembers) Read(p []byte) (int, error) {
+	g.member.Multistream(false)
+	n, err := g.member.Read(p)
+	if errors.Is(err, io.EOF) && g.member.Reset(g.stream) == nil {
+		err = nil
+	}
+	return n, err
 }
 
 // paddingByte occurs in no UTF-8 text.

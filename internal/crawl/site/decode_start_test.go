@@ -25,11 +25,12 @@ var (
 )
 
 func plainGzip(encoded []byte, limit int) ([]byte, bool) {
-	r, err := gzip.NewReader(bytes.NewReader(encoded))
+	stream := bytes.NewReader(encoded)
+	r, err := gzip.NewReader(stream)
 	if err != nil {
 		return nil, false
 	}
-	return readPrefix(r, limit)
+	return readPrefix(gzipMembers{r, stream}, limit)
 }
 
 func plainBrotli(encoded []byte, limit int) ([]byte, bool) {

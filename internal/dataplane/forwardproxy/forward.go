@@ -135,7 +135,10 @@ func (x *exchange) relayInterim(h *message.Head) error {
 
 // relay sends the response to the client, and ends the request.
 func (x *exchange) relay(resp *message.Response) next {
-	chunked, unknownLength := !x.request.HTTP10, resp.Length < 0
+	// Over TLS, a client can tell from the way in which the connection ends whether such a body was
+	// cut. A final chunk would claim that it is whole.
+	endsWithTLS := resp.Length == message.UntilClose && !resp.IsWhole && x.outgoing.Inside == message.TLSTunnel
+	chunked, unknownLength := !x.request.HTTP10 && !endsWithTLS, resp.Length < 0
 	if unknownLength && !chunked {
 		x.request.Close = true
 	}
@@ -155,6 +158,9 @@ func (x *exchange) relay(resp *message.Response) next {
 	x.out = x.writer.Out
 	x.finish()
 	if err == nil {
+		if endsWithTLS && x.writer.EndedAbruptly {
+			x.Cut()
+		}
 		return then
 	}
 	if unknownLength && !chunked {

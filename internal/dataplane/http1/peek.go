@@ -35,6 +35,7 @@ func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) message.Pre
 			continue
 		case errors.Is(err, io.EOF) && (length == message.UntilClose || scan.expect == trailerField):
 			scan.Complete = true
+			scan.Abrupt = length == message.UntilClose && c.EndedAbruptly()
 		case errors.Is(err, io.EOF):
 			scan.Err = io.ErrUnexpectedEOF
 		case !errors.Is(err, os.ErrDeadlineExceeded):

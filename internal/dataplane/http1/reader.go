@@ -54,7 +54,9 @@ func (r *Reader) Stream(sink message.Sink) error {
 	case message.Chunked:
 		trailer, err = r.chunks()
 	case message.UntilClose:
-		err = r.untilClose()
+		if err = r.untilClose(); r.Conn.EndedAbruptly() {
+			trailer = message.AbruptEnd()
+		}
 	default:
 		err = r.content(r.Length)
 	}

@@ -18,6 +18,8 @@ type Writer struct {
 	Meter wire.Meter
 	// Chunked writes the body in chunks, with its trailer.
 	Chunked bool
+	// EndedAbruptly is set by End, if the body has ended as message.AbruptEnd describes.
+	EndedAbruptly bool
 
 	// left counts the missing bytes of the current chunk.
 	left int64
@@ -45,6 +47,7 @@ func (w *Writer) Append(content []byte) {
 
 // End implements message.Sink.
 func (w *Writer) End(trailer []message.Field) {
+	w.EndedAbruptly = message.IsAbruptEnd(trailer)
 	if !w.Chunked {
 		return
 	}

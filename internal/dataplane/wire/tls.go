@@ -114,6 +114,10 @@ func (c *Conn) Protocol() string {
 	return c.transport.protocol
 }
 
+// EndedAbruptly reports, after a read has returned io.EOF, whether the peer has closed a TLS
+// connection without the alert close_notify. crypto/tls returns the same error with and without it.
+func (c *Conn) EndedAbruptly() bool { return c.transport != nil && c.transport.ended }
+
 // Read implements net.Conn.
 func (t *transport) Read(p []byte) (int, error) {
 	if t.peeking {

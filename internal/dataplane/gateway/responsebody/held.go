@@ -145,7 +145,7 @@ func (h *Held) Peek(limit int, _ time.Duration) message.Prefix {
 		}
 		content = append(content, b.content...)
 	}
-	return message.Prefix{Content: content, Complete: h.complete, Err: h.err}
+	return message.Prefix{Content: content, Complete: h.complete, Abrupt: message.IsAbruptEnd(h.trailer), Err: h.err}
 }
 
 // Stream implements message.Body.

@@ -109,7 +109,7 @@ func (t *RoundTrip) run(ctx context.Context) {
 		return
 	}
 
-	if plan.Repeatable && t.hold(now) != nil {
+	if plan.Repeatable && (t.hold(now) != nil || t.checkUnframed() != nil) {
 		t.Close()
 		t.Fault = &transport.Fault{Cause: transport.Closed, Progress: transport.Sent}
 		return
@@ -136,6 +136,11 @@ func (t *RoundTrip) page(began time.Time) message.Prefix {
 	if !t.race.plan.Repeatable {
 		_ = t.hold(began) // the client gets the body as far as it has come, and then the error
 	}
+	return t.arrived()
+}
+
+// arrived returns the part of the body that is in memory after its hold.
+func (t *RoundTrip) arrived() message.Prefix {
 	if t.held != nil {
 		return t.Response.Peek(responsebody.MaxSize)
 	}
