@@ -23,6 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
@@ -45,7 +46,7 @@ type Options struct {
 	Lease lease.Options
 	// Health has the options of the health checks. New sets the fields that refer to other components.
 	Health health.Options
-	// UsageStore saves the usage and the accounts of Budgets. It is nil if they are kept only in memory.
+	// UsageStore saves the usage, the accounts of Budgets and the Memory. It is nil if they are not saved.
 	UsageStore store.Store
 }
 
@@ -64,6 +65,8 @@ type Engine struct {
 	Sites site.Holder
 	// Pace decides when each request to a rate-limited site may be sent.
 	Pace pace.Scheduler
+	// Memory has what earlier crawls have learned about sites.
+	Memory sitememory.Memory
 	// Budgets has the Budgets and what they have spent.
 	Budgets budget.Book
 	// Keeper saves the spending of the Budgets and the usage.
@@ -89,13 +92,17 @@ func New(o Options) (e *Engine, err error) {
 	}
 	e.Activity.Fleet = o.Fleet
 	e.Meter = &usage.Meter{Archive: e.Archive, Fleet: o.Fleet}
+	parts := []keeper.Part{
+		// With a gateway's report twice a second, a crash forgets less than two seconds of spending.
+		{Content: &e.Budgets, Every: time.Second},
+		{Content: e.Archive, Every: 10 * time.Second},
+	}
+	if o.UsageStore != nil { // Otherwise the owner may keep the memory itself, as a job of epx run does.
+		parts = append(parts, keeper.Part{Content: &e.Memory, Every: 10 * time.Second})
+	}
 	e.Keeper = keeper.New(keeper.Options{
 		Store: o.UsageStore, Leading: o.Leading, InTerm: o.InTerm, Clock: o.Clock, Log: o.Log.WithName("usage"),
-		Parts: []keeper.Part{
-			// With a gateway's report twice a second, a crash forgets less than two seconds of spending.
-			{Content: &e.Budgets, Every: time.Second},
-			{Content: e.Archive, Every: 10 * time.Second},
-		},
+		Parts: parts,
 	})
 	e.SpendingState = e.Keeper.State
 
@@ -161,6 +168,7 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Budgets = &e.Budgets
 	o.Objects = e
 	o.Pace = &e.Pace
+	o.Memory = &e.Memory
 	o.Leading = e.Ready
 	o.LeadingSince = e.Health.SyncedAt // only the leader runs the health checks
 	o.CutOffSince = e.cutOffSince

@@ -30,6 +30,8 @@ type Terms struct {
 	Punishes bool
 	// StatesQuota says that the rejections of Host state that a quota is used up.
 	StatesQuota bool
+	// RemembersHold says that an earlier crawl has met a limit that is costly to exceed.
+	RemembersHold bool
 	// Slack is how long a request, or the closing of a connection, can take to get from the gateway
 	// to the site. It is 0 in simulated time.
 	Slack time.Duration

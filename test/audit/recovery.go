@@ -2,6 +2,7 @@ package audit
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -12,15 +13,17 @@ const (
 	// If a site closes an exit again for at least longClosure, the rate may last for timesClosure
 	// times the length of that closure plus slowestTest, up to slowRecoveryTime.
 	longClosure, timesClosure, slowestTest = 90 * time.Second, 20, 5 * time.Minute
+	// crawlGap is the time without requests after which a new crawl begins.
+	crawlGap = 5 * time.Minute
 	// promptStart is how soon a request that nothing delays is sent.
 	promptStart = 250 * time.Millisecond
 )
 
-// recoveredAt returns the time after which nothing may delay a request for the host. It is zero if
-// the host has rejected nothing.
-func (c *crawl) recoveredAt() time.Time {
-	wait := max(recoveryTime, c.longestHold())
-	if c.Punishes {
+// recoveredAt returns the time after which nothing may delay a request for the host, and how long
+// that is after the last rejection. The time is zero if the host has rejected nothing.
+func (c *crawl) recoveredAt() (_ time.Time, wait time.Duration) {
+	wait = max(recoveryTime, c.longestHold())
+	if c.Punishes || c.RemembersHold {
 		wait = slowRecoveryTime
 	}
 
@@ -38,9 +41,9 @@ func (c *crawl) recoveredAt() time.Time {
 	}
 
 	if lastRejection.IsZero() {
-		return time.Time{}
+		return time.Time{}, 0
 	}
-	return later(lastRejection, c.statedEnd).Add(wait)
+	return later(lastRejection, c.statedEnd).Add(wait), wait
 }
 
 // longestHold returns for how long a rate may be kept because the host has closed an exit again, or
@@ -87,13 +90,20 @@ func (c *crawl) delaysEnd(breach report) {
 	if !c.FlawlessProxies || c.Total > 0 || c.PerExit > 0 || c.CrawlDelay > 0 {
 		return
 	}
-	recovered := c.recoveredAt()
+	recovered, wait := c.recoveredAt()
 	if recovered.IsZero() {
 		return
 	}
 
-	for _, r := range c.requests {
-		if r.Host != c.Host || r.asked.Before(recovered) {
+	var lastAsked time.Time
+	for _, r := range slices.SortedFunc(slices.Values(c.requests), func(a, b *Request) int { return a.asked.Compare(b.asked) }) {
+		if r.Host != c.Host {
+			continue
+		}
+		if r.asked.Sub(lastAsked) >= crawlGap { // A new crawl may start with a remembered rate.
+			recovered = later(recovered, r.asked.Add(wait))
+		}
+		if lastAsked = r.asked; r.asked.Before(recovered) {
 			continue
 		}
 

@@ -1,6 +1,7 @@
 package audit_test
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 	"time"
@@ -10,6 +11,13 @@ import (
 func (c *crawl) askLate(after time.Duration) {
 	c.terms.Host = host
 	c.terms.FlawlessProxies = true
+
+	const interval = 4 * time.Minute // After a longer one, a new crawl would begin.
+	for n := 0; after > interval; n++ {
+		advance(interval)
+		after -= interval
+		c.ask(fmt.Sprint("/meanwhile/", n)).finish("a", http.StatusOK)
+	}
 	advance(after)
 	r := c.ask("/late")
 	advance(time.Second)
@@ -27,6 +35,12 @@ func TestCheck_NothingDelaysARequestOnceTheSiteHasRecovered(t *testing.T) {
 	playPairs(t, "R68", map[string]pair{
 		"ten minutes after the last rejection": func(c *crawl, bad bool) {
 			c.ask("/1").finish("a", http.StatusForbidden)
+			c.askLate(pick(bad, 11*time.Minute, 9*time.Minute))
+		},
+		"ten minutes after the start of the next crawl": func(c *crawl, bad bool) {
+			c.ask("/1").finish("a", http.StatusForbidden)
+			advance(24 * time.Hour)
+			c.ask("/2").finish("a", http.StatusOK)
 			c.askLate(pick(bad, 11*time.Minute, 9*time.Minute))
 		},
 		"ten minutes after a stated end": func(c *crawl, bad bool) {

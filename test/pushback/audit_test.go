@@ -63,6 +63,7 @@ func (w *world) audit() {
 	terms := audit.Terms{Host: mainHost, Secrets: []string{apiKey}, FlawlessProxies: w.flaky == nil && !w.sites.turnedAway}
 	terms.Punishes = w.punishes
 	terms.StatesQuota = w.statesQuota
+	terms.RemembersHold = w.remembersHold
 	if w.vendor {
 		terms.IDLifetime = idLifetime
 	}

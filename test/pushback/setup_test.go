@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 )
 
 // setup has the parameters of a crawl that a case can change.
@@ -109,6 +110,10 @@ type setup struct {
 	perRequest money.Amount
 	// unblocker, unless it is nil, gives that vendor its rules, its own errors and a bill.
 	unblocker *unblocker
+	// memory, unless it is nil, is what the operator remembers of earlier crawls.
+	memory *sitememory.Memory
+	// remembersHold is audit.Terms.RemembersHold.
+	remembersHold bool
 	// run, unless it is nil, follows every request.
 	run *runs.Run
 	// trace is nil unless the crawl is traced.

@@ -264,6 +264,7 @@ func (w *world) startOperator() http.RoundTripper {
 	}
 	options := server.Options{
 		Token: apiToken, Tokens: tokens, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
+		Memory:     w.memory,
 		Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},

@@ -105,7 +105,9 @@ func (s *cooldownRoutes) clearCooldowns(x *exchange, r *http.Request) {
 	}
 
 	if given {
-		s.forgetRates(host, map[string]bool{p.Key.Namespace: true})
+		s.forgetRates(host, p.Key.String(), map[string]bool{p.Key.Namespace: true})
+	} else {
+		s.o.Memory.ForgetProxy(p.Key.String())
 	}
 	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearCooldowns(r.Context(), p.LeaseKey(), host))
 }
@@ -126,14 +128,18 @@ func (s *cooldownRoutes) clearTarget(x *exchange, r *http.Request) {
 	}
 
 	keep := func(p *fleet.Proxy) bool { return (only == "" || p.Key.Namespace == only) && x.principal.sees(p) }
-	s.forgetRates(host, namespacesWith(s.o.Fleet, keep))
+	s.forgetRates(host, "", namespacesWith(s.o.Fleet, keep))
 	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearTarget(r.Context(), host, keep))
 }
 
 // forgetRates drops the learned request rates for the site of host in the given namespaces. That
 // includes the rates for its sections (path prefixes) and its owners (single principals or credentials).
-func (s *cooldownRoutes) forgetRates(host string, namespaces map[string]bool) {
+// It also drops the site's remembered rate, and its remembered refusal of proxy, or of all if that is empty.
+func (s *cooldownRoutes) forgetRates(host, proxy string, namespaces map[string]bool) {
 	index := s.o.Sites.Index()
+	s.o.Memory.Forget(proxy, func(namespace, other string) bool {
+		return namespaces[namespace] && index.Find(namespace, other).Key == index.Find(namespace, host).Key
+	})
 	s.o.Pace.Forget(func(key pace.Key, _ string) bool {
 		if sectionHost, _, ok := site.ParseSectionKey(key.Site); ok {
 			key.Site = index.Find(key.Namespace, sectionHost).Key

@@ -20,7 +20,7 @@ func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway strin
 		return
 	}
 
-	caller := pace.Caller{Gateway: gateway, Shared: g.auth.shared()}
+	caller := pace.Caller{Gateway: gateway, Shared: g.auth.shared(), Remember: g.rememberRate}
 	var out gatewayapi.PaceResponse
 	for i := range in.Sites {
 		out.Sites = append(out.Sites, g.o.Pace.Grant(caller, &in.Sites[i], g.o.Clock.Now()))
@@ -29,7 +29,7 @@ func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway strin
 	x.json(http.StatusOK, out)
 }
 
-// forgetOverruledRates drops the learned request rates of the sites whose Site object has turned
+// forgetOverruledRates drops the learned rates and the memory of the sites whose Site object has turned
 // learning off. The rate that all hosts of a hosting platform share is kept, because the other
 // hosts still use it.
 func (g *gatewayProtocol) forgetOverruledRates(sites *site.Index) {
@@ -37,4 +37,5 @@ func (g *gatewayProtocol) forgetOverruledRates(sites *site.Index) {
 		_, isPlatform := site.ParsePlatformKey(key.Site)
 		return !isPlatform && !sites.Find(key.Namespace, host).Learns()
 	})
+	g.o.Memory.Forget("", func(namespace, host string) bool { return !sites.Find(namespace, host).Learns() })
 }

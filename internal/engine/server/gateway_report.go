@@ -69,6 +69,7 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 	for _, u := range g.receipts.uncounted(gateway, &in, g.o.Clock.Now()) {
 		g.countUsage(&u)
 	}
+	g.rememberTreatments(&in)
 	g.findings.record(gateway, &in, g.o.Clock.Now())
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}, Gateways: int(g.watchers.Load())}
 	out.Probed = g.confirm(in.Refusing)

@@ -54,6 +54,7 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 	var sentBudgets *budget.Set
 	var tokensChanged <-chan struct{}
 	var asked []gatewayapi.RecentQuery
+	memory := memoryFeed{memory: g.o.Memory}
 	began := g.o.Clock.Now()
 
 	for beat := true; g.o.Leading(); {
@@ -81,6 +82,7 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 			g.forgetOverruledRates(sites)
 		}
 
+		update.Memory = memory.next(g.o.Clock.Now())
 		budgets, budgetsChanged := g.o.Budgets.Watch()
 		if budgets != sentBudgets {
 			update.Budgets = budgets

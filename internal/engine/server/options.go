@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
@@ -90,6 +91,8 @@ type Options struct {
 	Archive *usage.Archive
 	// Pace gives gateways their turns to send requests to rate-limited sites. It may be nil.
 	Pace *pace.Scheduler
+	// Memory has what earlier crawls have learned about sites. It may be nil.
+	Memory *sitememory.Memory
 	// OnPace is called after a gateway has asked Pace for turns to send requests. It may be nil,
 	// and must not block.
 	OnPace func()
@@ -154,6 +157,9 @@ func (o *Options) complete() error {
 	}
 	if o.Pace == nil {
 		o.Pace = &pace.Scheduler{}
+	}
+	if o.Memory == nil {
+		o.Memory = &sitememory.Memory{}
 	}
 	if o.OnPace == nil {
 		o.OnPace = func() {}

@@ -23,7 +23,8 @@ type exitMeter struct {
 	// limitedAt is when the exit last hit a rate limit of the site.
 	limitedAt time.Time
 	// warnedAt is when the exit last got a response that rejected it.
-	warnedAt time.Time
+	warnedAt      time.Time
+	lastRejection lastRejection
 	// warnedOfLimit says that the kind of rejection at warnedAt was known to mean a rate limit.
 	warnedOfLimit bool
 }
@@ -66,6 +67,7 @@ type rates struct {
 	// activeSince is when requests resumed after the site last had none for idleGap, or was down
 	// for maintenance.
 	activeSince time.Time
+	sustained   sustained
 }
 
 // skipClosureBefore lets run begin after the last long closure of an exit, if that had ended when a

@@ -41,6 +41,7 @@ func (m moment) doubtRefusals(r *RejectedTry, c gatewayapi.Conclusion) {
 // principals, of which each gets its share of the room.
 func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 	t.reportBlocked(r, shared, now)
+	r.Treatments, t.treatments = append(r.Treatments, t.treatments...), nil
 
 	var reported, paused, ownPauses fair.Counts
 	for s := range t.troubled {

@@ -69,6 +69,7 @@ func (m moment) othersServe(x *exit) bool {
 func (o *observation) beginRest(x *exit) {
 	x.rejectionRun.rest = x.rejectionRun.rest.next(o.now)
 	o.traceRest(x)
+	o.noteTreatment(x, true)
 	if o.othersServe(x) {
 		o.note(gatewayapi.Bans, x.rejectionRun.sign)
 	}

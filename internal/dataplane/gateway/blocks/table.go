@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/controls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -42,6 +43,8 @@ type Table struct {
 	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has
 	// the pool's group in place of a site.
 	trials map[Key]time.Time
+	// treatments has those that have not been reported yet.
+	treatments []gatewayapi.Treatment
 	// swept is the time of the last Sweep.
 	swept     time.Time
 	evictions Evictions

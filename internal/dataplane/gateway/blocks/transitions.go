@@ -75,6 +75,9 @@ func (o *observation) move(x *exit, e exitEvent) exitEffect {
 	}
 
 	o.traceExit(x, e)
+	if before.phase == working && x.phase != untried {
+		o.site.rates.addRejection(&x.meter, o.now)
+	}
 	x.tested = time.Time{}
 	if x.phase != confirming { // Other gateways must leave the exit alone even while a control request tests it.
 		delete(o.site.paused, x.ID)
@@ -109,6 +112,9 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 	run, h := &before.rejectionRun, &o.site.history
 	if run.rest.count > 0 {
 		o.endRest(run.sign)
+	}
+	if run.rest.count > 0 || run.lasting || before.phase == banned {
+		o.noteTreatment(x, false)
 	}
 	if g := o.group(x.Group); g.tried && run.lasting {
 		g.tried = false
@@ -180,6 +186,8 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 
 	if run.confirmed && o.mayRest(x, run.sign) {
 		o.beginRest(x)
+	} else if run.confirmed && run.isLastingRefusal() {
+		o.noteTreatment(x, true)
 	}
 
 	// An exit that has never worked, unlike its group, says nothing about the other members.
@@ -259,6 +267,7 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	}
 	if !trial {
 		o.noteBan(sign, f.hasWorked && !f.flaky)
+		o.noteTreatment(x, true)
 	}
 
 	if limit, punished := x.meter.punishment(x.rejectionRun, o.now); punished {

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/recall"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -84,6 +85,10 @@ type Manager struct {
 	queuedControls queuedControls
 	vendorPauses   vendorPauses
 	ahead          aheadOpener
+	recall         recall.Table
+	// servedAgain has the exits that an earlier crawl found refused, and that have served since the
+	// last report.
+	servedAgain []gatewayapi.Treatment
 	// queued counts the requests in the operator's queue.
 	queued fair.Counts
 	// lastRequestID is the latest blocks.Request.ID that has been given out.

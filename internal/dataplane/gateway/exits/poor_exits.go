@@ -47,9 +47,10 @@ func poorExitsIn(c *candidates, tier policy.Tier) (names []string) {
 }
 
 // slownessOf returns how many times as long p takes at the request's site as the faster exits, or 0
-// if p is not known to be slow. The result is infinite for a proxy that has just failed.
+// if p is not known to be slow. The result is infinite for a proxy that has just failed, or that
+// the site has refused in an earlier crawl.
 func slownessOf(c *candidates, p *inventory.Proxy) float64 {
-	if c.isAvoided(p) {
+	if c.isAvoided(p) || c.wasRefusedEarlier(p) {
 		return math.Inf(1)
 	}
 	return c.m.evidence.Performance.SlownessForSession(c.siteKey(p.Spec.Namespace), p.Tier, p.Spec.ID)

@@ -181,6 +181,7 @@ func (r *recorder) recordServed() {
 	req.crawled.Connected(t.spec.Name)
 	if s.Grade == site.Served && !req.isRobots() { // many hosts refuse everything but their robots.txt
 		req.crawled.Served(t.sent, r.now)
+		forgetEarlierRefusal(t)
 	}
 	if !req.Page.staysInTier() {
 		m.evidence.Breadth.AddWork(t.client.Principal, cmp.Or(t.subject.PlatformKey().Site, t.Site().Key), r.now)

@@ -68,6 +68,7 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	if !r.Uncounted {
 		m.acks.countDue = false
 		open = m.tries.snapshot()
+		r.Treatments, m.servedAgain = m.servedAgain, nil
 		m.evidence.Report(r, m.Shared(), now)
 		r.Waiting = m.waiting.report(m.Shared(), now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)

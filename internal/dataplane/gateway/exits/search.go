@@ -167,6 +167,7 @@ func (s *Search) countURLLocked() {
 	isCrawled := c.inspected() && !r.isControl() && r.Client.Pin == "" && !r.Page.BestEffort
 	if isCrawled && r.crawled == nil {
 		r.crawled = s.m.evidence.Breadth.Request(r.Client.Principal, r.Host, c.now)
+		c.recallRate()
 		if s.usesAhead {
 			r.crawled.Ahead.Earn()
 		}

@@ -34,6 +34,8 @@ func (c *candidates) standing(e inventory.Exit) blocks.Availability {
 
 	if standing.Access != blocks.Open {
 		c.metHeldBackExit = true
+	} else if !standing.Rests && c.wasRefusedEarlier(e.Proxy) {
+		standing.Rests, standing.HasRested = true, true
 	}
 	return standing
 }

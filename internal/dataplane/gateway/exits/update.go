@@ -34,6 +34,9 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	if slices.ContainsFunc(u.Proxies, func(p gatewayapi.Proxy) bool { return p.PerRequest > 0 }) {
 		m.tries.cut(isUncounted)
 	}
+	if u.Memory != nil {
+		m.recall.Set(u.Memory, snapshot, now)
+	}
 	m.unbanLocked(u.Unbans, now)
 	m.evidence.ExcuseUnhealthy(u.Proxies, now)
 	cooling := slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 })

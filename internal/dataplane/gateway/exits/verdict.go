@@ -50,6 +50,7 @@ func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
 		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses,
 		Last: suspect.Last, NeedsProof: suspect.NeedsProof,
 	}
+	confirmEarlierLimit(s.t)
 	judged, effects := s.record(rejection, now)
 	s.rejection = judged
 	return s.t.m.carryOut(s.t, effects, now)

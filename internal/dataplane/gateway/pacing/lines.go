@@ -57,6 +57,9 @@ type pacedSite struct {
 	known pace.Handover
 	// remembered is the site's learned rate according to the operator's last response.
 	remembered *gatewayapi.LearnedRate
+	// recalled and rejected are as in gatewayapi.SiteDemand, until they have been sent to the operator.
+	recalled *gatewayapi.LearnedRate
+	rejected bool
 	// sharers is how many gateways have a share of the site's rates, according to the operator's
 	// last response.
 	sharers int

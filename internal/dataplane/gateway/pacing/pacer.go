@@ -168,6 +168,8 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 		d.Limits = append(d.Limits, l.Message(now))
 	}
 	s.limits = nil
+	d.Recalled, s.recalled = s.recalled, nil
+	d.Rejected, s.rejected = s.rejected, false
 	if now.Sub(s.answered) < rememberedFor {
 		d.Remembered = s.remembered
 	}
@@ -201,7 +203,7 @@ func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 	for i, s := range r.sites {
 		d := &r.request.Sites[i]
 		d.Return = nil
-		d.Remembered = nil // TakeOver sets the gateway's share of the remembered rate.
+		d.Remembered, d.Recalled = nil, nil // TakeOver sets the gateway's share of the remembered rate.
 		p.own.TakeOver(d, p.handover(s), now)
 		turns = append(turns, p.own.Grant(pace.Caller{}, d, now))
 	}
@@ -261,7 +263,7 @@ func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 	now := q.o.Clock.Now()
 	for i, s := range r.sites {
 		granted, soonest := turns[i], pace.MaxSilence
-		s.learning = granted.Learned > 0 || len(s.limits) > 0
+		s.learning = granted.Learned > 0 || len(s.limits) > 0 || s.recalled != nil
 		s.exitBound = granted.ExitBound
 		s.isBacklogged = slices.ContainsFunc(granted.Lines, gatewayapi.LineTurns.IsDelayed)
 		if !r.alone {

@@ -282,14 +282,27 @@ func (q *Queue) stillQueued(k *ticket, patient, left bool) bool {
 type limit struct {
 	blocks.Limit
 	site blocks.Key
+	// recalled and rejected are as in gatewayapi.SiteDemand. If one of them is set, Limit is not.
+	recalled *gatewayapi.LearnedRate
+	rejected bool
 }
 
 // Learn starts pacing a site, and keeps the observed rate limit l until it is sent to the operator.
 // Unlike the other methods, Learn may be called under a lock that Request.Offer takes. If the
 // buffer of unprocessed limits is full, l is dropped.
-func (q *Queue) Learn(site blocks.Key, l blocks.Limit) {
+func (q *Queue) Learn(site blocks.Key, l blocks.Limit) { q.buffer(limit{Limit: l, site: site}) }
+
+// Recall is like Learn, for the rate that an earlier crawl of the site has learned.
+func (q *Queue) Recall(site blocks.Key, rate *gatewayapi.LearnedRate) {
+	q.buffer(limit{site: site, recalled: rate})
+}
+
+// Rejected is like Learn, for the first rejection after Recall.
+func (q *Queue) Rejected(site blocks.Key) { q.buffer(limit{site: site, rejected: true}) }
+
+func (q *Queue) buffer(l limit) {
 	select {
-	case q.learned <- limit{l, site}:
+	case q.learned <- l:
 	default:
 	}
 }
@@ -298,10 +311,18 @@ func (q *Queue) takeLearnedLocked() {
 	for len(q.learned) > 0 {
 		l := <-q.learned
 		s := q.sites.open(l.site, q.o.Clock.Now())
+		if l.rejected {
+			s.rejected = true
+			continue
+		}
 		if !s.learning {
 			s.learningSince = q.o.Clock.Now()
 		}
 		s.learning = true
+		if l.recalled != nil {
+			s.recalled = l.recalled
+			continue
+		}
 		l.Unpaced = !l.Began.After(s.learningSince)
 		if len(s.limits) < maxLimits {
 			s.limits = append(s.limits, l.Limit)
