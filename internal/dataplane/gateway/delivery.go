@@ -34,6 +34,8 @@ type delivery struct {
 	isEventStream bool
 	// pending says that the sink has not yet flushed the head or some of the content.
 	pending bool
+	// isClosedOnPurpose says that the client has wanted only the beginning of the body.
+	isClosedOnPurpose bool
 	// problem is the error code with which the request ends, or empty if the client has the whole body.
 	problem string
 }
@@ -82,6 +84,7 @@ func (d *delivery) Stream(sink message.Sink) error {
 	hasEvents := d.isEventStream && d.appended > 0
 	if d.problem == gatewayapi.CodeClientLeft && (hasEvents || getsPart && d.leftOnPurpose()) {
 		d.problem = ""
+		d.isClosedOnPurpose = true
 	}
 	return err
 }
@@ -148,7 +151,9 @@ func (d *delivery) wasPrompt() bool {
 // Close implements message.Body.
 func (d *delivery) Close() {
 	d.Body.Close()
-	d.req.Tracked.Delivered(max(d.length, d.appended))
+	if !d.isClosedOnPurpose || d.isEventStream {
+		d.req.Tracked.Delivered(max(d.length, d.appended))
+	}
 	if d.problem != "" {
 		d.req.Record.FailBody(d.problem)
 		d.req.Record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: d.problem}

@@ -67,6 +67,8 @@ type Page struct {
 	Login uint64
 	// Key is a hash of the request's credentials, without its cookies (ownership.Traits.Key).
 	Key uint64
+	// Range tells apart the requests for the parts of one file (ownership.Traits.Range).
+	Range uint64
 	// HasCookies says that the request has a Cookie field.
 	HasCookies bool
 	// IsPost says that the request is a POST, and so may be a client logging in to the site.

@@ -55,6 +55,7 @@ type Ledger struct {
 	failures int64
 	lost     list
 	apart    list
+	parts    lostParts
 	unknown  []Copies
 	heads    heads
 	statuses statuses
@@ -107,6 +108,7 @@ func NewLedger() *Ledger {
 		seed:     seed,
 		hosts:    hosts{crawled: map[uint64]struct{}{}, surplus: map[string]int64{}},
 		content:  content{seed: seed, paths: map[uint64]struct{}{}, targets: map[uint64]target{}},
+		parts:    lostParts{byFile: map[uint64][]Part{}},
 		heads:    heads{pages: map[uint64]headPages{}},
 		statuses: statuses{serving: map[uint64]struct{}{}, doubtful: map[uint64]int64{}},
 		lost:     newList(bounds{listed: MaxListed, listedBytes: MaxListedBytes, unlisted: maxUnlisted}),
@@ -132,12 +134,21 @@ func (l *Ledger) keyOf(method, url string, body Body) uint64 {
 	return maphash.Comparable(l.seed, identity{method: method, url: url, body: body})
 }
 
+// keyOfPart returns the key of the request for a range of the file with that key.
+func (l *Ledger) keyOfPart(file uint64, byteRange string) uint64 {
+	if byteRange == "" {
+		return file
+	}
+	return file + maphash.String(l.seed, byteRange)
+}
+
 func (l *Ledger) keyOfHost(host string) uint64 { return maphash.String(l.seed, host) }
 
 // Add records the outcome of a client's request. It retains the strings of o without copying them.
 func (l *Ledger) Add(o Outcome) {
-	key, verdict := l.keyOf(o.Method, o.URL, o.Body), o.Verdict()
-	loss := Loss{URL: o.URL, Method: o.Method, Cause: o.cause(), Status: o.Status, Error: o.Error}
+	file, part, verdict := l.keyOf(o.Method, o.URL, o.Body), o.Part(), o.Verdict()
+	key := l.keyOfPart(file, o.Range)
+	loss := Loss{URL: o.URL, Method: o.Method, Range: o.Range, Cause: o.cause(), Status: o.Status, Error: o.Error}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -150,22 +161,24 @@ func (l *Ledger) Add(o Outcome) {
 	}
 	if verdict == LostApart {
 		if !l.lost.has(key) {
-			l.apart.add(key, loss)
+			l.apart.add(file, loss)
 		}
 		return
 	}
 
 	l.clearSuperseded(&o, verdict)
-	l.apart.remove(key)
+	l.clearReplacedParts(file, part)
+	l.apart.remove(file)
 	if verdict == Lost {
 		l.failures++
 		l.lost.add(key, loss)
+		l.parts.add(file, part)
 		return
 	}
 
 	l.lost.remove(key)
 	if verdict == Page {
-		l.addPage(&o, key)
+		l.addPage(&o, file)
 	}
 	if verdict == Unrecognized {
 		l.addCopies(Copies{UnknownPage: *o.Unknown, Responses: 1})

@@ -46,6 +46,9 @@ func (l *list) has(key uint64) bool {
 	return isListed || isUnlisted
 }
 
+// causeOf returns the cause of a loss, or Failed if that was not kept.
+func (l *list) causeOf(key uint64) Cause { return cmp.Or(l.listed[key].Cause, Failed) }
+
 func (l *list) add(key uint64, loss Loss) {
 	l.additions++
 	earlier, isListed := l.listed[key]

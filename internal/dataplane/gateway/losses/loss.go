@@ -5,7 +5,9 @@ type Loss struct {
 	// URL is HOST:PORT if Method is CONNECT. It has only printable ASCII characters.
 	URL    string `json:"url"`
 	Method string `json:"method"`
-	Cause  Cause  `json:"cause"`
+	// Range is the Range field of a request for a part of the file, with the characters of URL.
+	Range string `json:"range,omitzero"`
+	Cause Cause  `json:"cause"`
 	// Status is the HTTP status and Error the gateway's error code with which the request ended, as
 	// in gatewayapi.Ending.
 	Status int    `json:"status,omitzero"`
@@ -13,7 +15,7 @@ type Loss struct {
 }
 
 // size returns the bytes of the strings in l whose length the client controls.
-func (l *Loss) size() int { return len(l.URL) + len(l.Method) }
+func (l *Loss) size() int { return len(l.URL) + len(l.Method) + len(l.Range) }
 
 // Cause says how the last request for a lost URL has ended.
 type Cause string

@@ -28,9 +28,12 @@ type Outcome struct {
 	RedirectsTo string `json:"redirectsTo,omitzero"`
 	// HasRange says that the request has asked for a range.
 	HasRange bool `json:"hasRange,omitzero"`
-	// Sent and Received are the sizes in bytes of the bodies of an upload and of its response. They
-	// are 0 for other requests.
-	Sent     int64 `json:"sent,omitzero"`
+	// Range is as in Loss. Older gateways send only HasRange.
+	Range string `json:"range,omitzero"`
+	// Sent is the size in bytes of the body of an upload, and 0 for other requests.
+	Sent int64 `json:"sent,omitzero"`
+	// Received is the size in bytes of the response's body. It is 0 if that is unknown, or if the
+	// client has closed a download early on purpose.
 	Received int64 `json:"received,omitzero"`
 	// Overtaken says that the request has failed, but that an identical request has succeeded since
 	// this request began.

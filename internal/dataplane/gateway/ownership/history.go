@@ -46,14 +46,25 @@ func NewHistory() *History {
 	return &History{seed: maphash.MakeSeed(), byPrincipal: map[string]*recentURLs{}}
 }
 
-func (h *History) hash(method, address, path string) uint64 {
-	return maphash.Comparable(h.seed, [...]string{method, address, path})
+// hash identifies a request. Each range of a file is a request of its own, which may fail although the
+// others work.
+func (h *History) hash(method, address, path string, byteRange uint64) uint64 {
+	return maphash.Comparable(h.seed, [...]string{method, address, path}) + byteRange
+}
+
+// rangeOf returns Traits.Range.
+func rangeOf(req *message.Request) uint64 {
+	if f := req.Find("Range"); f != nil {
+		return addToHash(0, f.Value)
+	}
+	return 0
 }
 
 // Describe returns the traits of a request that a client has just sent, which show whether it
 // belongs to a user or to an exchange of several requests.
 func (h *History) Describe(principal string, req *message.Request, now time.Time) Traits {
-	t, url := traitsOf(req), h.hash(req.Method, req.Address, req.Path)
+	t := traitsOf(req)
+	url := h.hash(req.Method, req.Address, req.Path, t.Range)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -77,7 +88,7 @@ func (h *History) Got(principal string, req *message.Request, status int, now ti
 		return
 	}
 
-	url := h.hash(req.Method, req.Address, req.Path)
+	url := h.hash(req.Method, req.Address, req.Path, rangeOf(req))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -100,7 +111,7 @@ func (h *History) MayRefetch(principal, address, path string) bool {
 		return false
 	}
 
-	url := h.hash(http.MethodGet, address, path)
+	url := h.hash(http.MethodGet, address, path, 0)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	own := h.byPrincipal[principal]

@@ -27,6 +27,8 @@ type Traits struct {
 	// Key is a hash of the request's credentials. Unlike Login, it leaves out the cookies, which
 	// many sites change with each response.
 	Key uint64
+	// Range is a hash of the Range field, or 0.
+	Range uint64
 	// Repeated says that the principal has asked for the URL again within a minute of getting it,
 	// as with a cursor or polling.
 	Repeated bool
@@ -59,6 +61,7 @@ const (
 
 func traitsOf(req *message.Request) Traits {
 	t := Traits{
+		Range:   rangeOf(req),
 		purpose: purposeOf(req),
 		mayAct:  req.Method != http.MethodGet || req.Length != 0,
 		url:     traitsOfURL(req.Path),

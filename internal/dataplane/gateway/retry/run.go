@@ -81,7 +81,7 @@ func pageOf(req *pipeline.Request) exits.Page {
 		Use: req.Traits.Refetch(), OwnExit: req.BelongsToExit(),
 		IsPost: req.Method == http.MethodPost, IsHead: req.Method == http.MethodHead,
 		HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
-		Key: req.Traits.Key, HasCookies: req.Traits.HasCookies(), BestEffort: req.IsThirdParty(),
+		Key: req.Traits.Key, Range: req.Traits.Range, HasCookies: req.Traits.HasCookies(), BestEffort: req.IsThirdParty(),
 		Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
 	}
 	if page.Decoration {

@@ -54,7 +54,7 @@ type feed struct {
 
 // Add implements Listener.
 func (f *feed) Add(o losses.Outcome) {
-	f.push(Message{Outcome: &o}, messageSize+len(o.URL)+len(o.RedirectsTo)+len(o.Method)+len(o.Host))
+	f.push(Message{Outcome: &o}, messageSize+len(o.URL)+len(o.RedirectsTo)+len(o.Method)+len(o.Host)+len(o.Range))
 }
 
 // Revoke implements Listener.

@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
-// maxOvertakers bounds how many request bodies an open request remembers of the requests for the
-// same URL that have succeeded meanwhile.
+// maxOvertakers bounds how many requests for the same URL an open request remembers as having
+// succeeded meanwhile.
 const maxOvertakers = 64
 
 // overlaps has the open requests of a run by their method and URL. A client that has timed out can
@@ -23,9 +23,14 @@ type resource struct {
 // overlap is the record of one request that has not ended. It notes which identical requests
 // succeed meanwhile.
 type overlap struct {
-	// overtakers has the request bodies of the latest requests for the same resource that have
-	// succeeded while this request was open.
-	overtakers []losses.Body
+	// overtakers has the latest requests for the same resource that have succeeded while this request
+	// was open.
+	overtakers []overtaker
+}
+
+type overtaker struct {
+	body losses.Body
+	part losses.Part
 }
 
 func (all overlaps) begin(o *losses.Outcome, own *overlap) {
@@ -45,7 +50,9 @@ func (all overlaps) end(o *losses.Outcome, own *overlap) {
 	}
 
 	if o.HasFailed() {
-		o.Overtaken = slices.Contains(own.overtakers, o.Body)
+		o.Overtaken = slices.ContainsFunc(own.overtakers, func(by overtaker) bool {
+			return by.body == o.Body && by.part.Replaces(o.Part())
+		})
 		return
 	}
 
@@ -53,6 +60,6 @@ func (all overlaps) end(o *losses.Outcome, own *overlap) {
 		if len(other.overtakers) == maxOvertakers {
 			other.overtakers = slices.Delete(other.overtakers, 0, 1)
 		}
-		other.overtakers = append(other.overtakers, o.Body)
+		other.overtakers = append(other.overtakers, overtaker{o.Body, o.Part()})
 	}
 }

@@ -47,6 +47,7 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 		Role:   losses.RoleOf(m),
 
 		HasRange: m.Find("Range") != nil,
+		Range:    losses.RangeOf(m),
 	}}
 	switch body := m.Body.(type) {
 	case nil:
@@ -148,7 +149,7 @@ func (r *Request) Respond(e gatewayapi.Ending) {
 
 // Delivered notes the size of the response's body. r can be nil.
 func (r *Request) Delivered(bytes int64) {
-	if r != nil && r.outcome.IsUpload() {
+	if r != nil {
 		r.outcome.Received = bytes
 	}
 }
