@@ -33,12 +33,15 @@ func TestRanges_BrokenOnesAreLostAndStopNoOther(t *testing.T) {
 			w.addExits("a", "b", "c")
 			ledger := losses.NewLedger()
 			run := runs.New(ledger)
-			c := w.startInspector(func(o *gateway.Options) { o.Run = run }).crawler(parameters + withoutLateTries)
+			g, _ := w.startStoppedInspector(func(o *gateway.Options) { o.Run = run }) // A pause of an exit never ends.
+			c := g.crawler(parameters + withoutLateTries)
 
 			for n := range ranges {
 				c.header.Set("Range", rangeOf(n))
 				if status := c.get("/video.mp4").StatusCode; slices.Contains(broken, rangeOf(n)) {
-					c.get("/video.mp4")
+					for range 5 {
+						w.want("the client's retry", fmt.Sprint(c.get("/video.mp4").StatusCode), "500")
+					}
 				} else {
 					w.want(rangeOf(n), fmt.Sprint(status), "206")
 				}

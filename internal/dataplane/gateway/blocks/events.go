@@ -39,6 +39,8 @@ type Request struct {
 	// OwnExit says that the page may be fetched again as a control request only through the exit
 	// that has fetched it.
 	OwnExit bool
+	// Link says whether the URL has credentials of its own, which may have lapsed.
+	Link ownership.Link
 	// ID is 0 if the URL alone identifies the request. Otherwise, as for POSTs, it differs between
 	// the tries that count as different requests.
 	ID uint64
@@ -71,7 +73,7 @@ func (r *Request) LacksControl() bool { return !r.Use.IsRoutine() }
 func (r *Request) url() urls.Request {
 	return urls.Request{
 		Principal: r.Origin.Principal, Host: r.Origin.Host, Path: r.Path,
-		ID: r.ID, Login: r.Login, IsHead: r.IsHead,
+		ID: r.ID, Login: r.Login, IsHead: r.IsHead, HasExpired: r.Link == ownership.Expired,
 	}
 }
 

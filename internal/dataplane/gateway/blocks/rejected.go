@@ -189,7 +189,7 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	x.awaitControl(check, reopens)
 
 	skipped := ask(o.moment, rules.SkipControl, o.newCheckView(x, check, r), r.Subject())
-	if !skipped.Matched() {
+	if !skipped.Matched() || skipped.Then == rules.NoAnswer && o.turnToLastChoice(x, check) {
 		o.emit(SendControls{check})
 		return
 	}

@@ -1,11 +1,13 @@
 package blocks
 
 import (
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/logins"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
 // This file builds the views that package rules reads. Nothing in it changes a Site.
@@ -70,6 +72,7 @@ func (m moment) rejectionView(r *RejectedTry) rules.Rejection {
 		Request:    r.requestView(),
 		Earlier:    r.earlierView(x),
 		URL: rules.URL{
+			FollowsDeadLink:   r.Link != ownership.Unsigned && s.urls.HasGivenUpInRun(),
 			WasGivenUp:        s.urls.WasGivenUp(url, r.Sign),
 			RetriedInVain:     s.urls.RetriedInVain(url, r.Sign),
 			HeadIsUnsupported: s.urls.HeadIsUnsupported(url, r.Sign),
@@ -180,7 +183,10 @@ func (m moment) endedCheckView(x *exit, check *Check, answer rules.Answer) rules
 		return v
 	}
 
-	v.WasRefusedBefore = s.urls.IsDoubted(check.waiting[0].url())
+	first := check.waiting[0]
+	v.HasExpired = !slices.ContainsFunc(check.waiting, func(r *RejectedTry) bool { return !s.urls.HasExpired(r.url()) })
+	v.IsSigned, v.OwnExit, v.RefusedInARow = first.Link != ownership.Unsigned, first.OwnExit, s.urls.RefusedInARow()
+	v.WasRefusedBefore = s.urls.IsDoubted(first.url())
 	v.NewURLsInARow = min(s.urls.CountUndoubted(x.episode.urls), x.episode.inARow)
 	if _, g := s.records(x.Exit); g.wasRefusedThroughout(x.Exit) {
 		// A long proxy list would otherwise need a full run of refused URLs for each of its exits.

@@ -93,7 +93,7 @@ func (t *Try) described() blocks.Request {
 
 	return blocks.Request{
 		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path,
-		Use: page.Use, OwnExit: page.OwnExit, ID: r.id + page.Range, Login: page.Login,
+		Use: page.Use, OwnExit: page.OwnExit, ID: r.id + page.Range, Login: page.Login, Link: page.Link,
 		BestEffort: page.BestEffort, KeepsExit: r.keepsExit(), IsHead: page.IsHead,
 		Earlier: t.earlier.rejections, Rates: rates,
 	}

@@ -69,6 +69,7 @@ type Page struct {
 	Key uint64
 	// Range tells apart the requests for the parts of one file (ownership.Traits.Range).
 	Range uint64
+	Link  ownership.Link
 	// HasCookies says that the request has a Cookie field.
 	HasCookies bool
 	// IsPost says that the request is a POST, and so may be a client logging in to the site.

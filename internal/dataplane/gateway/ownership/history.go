@@ -64,6 +64,7 @@ func rangeOf(req *message.Request) uint64 {
 // belongs to a user or to an exchange of several requests.
 func (h *History) Describe(principal string, req *message.Request, now time.Time) Traits {
 	t := traitsOf(req)
+	t.Link = t.url.signature.linkAt(now)
 	url := h.hash(req.Method, req.Address, req.Path, t.Range)
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -29,6 +29,8 @@ type Traits struct {
 	Key uint64
 	// Range is a hash of the Range field, or 0.
 	Range uint64
+	// Link says whether the URL is signed, and whether it had expired when the request arrived.
+	Link Link
 	// Repeated says that the principal has asked for the URL again within a minute of getting it,
 	// as with a cursor or polling.
 	Repeated bool
@@ -130,7 +132,9 @@ func (t *Traits) HasCookies() bool { return t.hasCookies }
 
 // MayBeSigned reports whether the URL may be signed, so that it works only from the address for
 // which the site made it.
-func (t *Traits) MayBeSigned() bool { return t.url.isRandom || t.url.hasCredentials }
+func (t *Traits) MayBeSigned() bool {
+	return t.url.isRandom || t.url.hasCredentials || t.url.signature.isFound
+}
 
 // Overlap says whether the gateway may send a second try of a request while the first try is still
 // waiting for the site's response.

@@ -13,19 +13,24 @@ type urlTraits struct {
 	hasCredentials bool
 	isRandom       bool
 	isPoll         bool
+	signature      signature
 }
 
 func traitsOfURL(url string) urlTraits {
-	return urlTraits{
-		isFrontPage: url == "/", hasQuery: strings.Contains(url, "?"),
-		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url), isPoll: asksToWait(url),
+	t := urlTraits{
+		isFrontPage: url == "/", hasQuery: strings.Contains(url, "?"), isPoll: asksToWait(url),
+		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url), signature: signatureOf(url),
 	}
+	if (t.hasCredentials || t.isRandom) && namesFile(url) { // Hosts of files sign their links in many ways.
+		t.signature.isFound = true
+	}
+	return t
 }
 
 // mayBeUsedUp reports whether fetching the URL may use it up, because it is probably signed or
 // names a cursor. Repeating an old poll can end the client's current one.
 func (t urlTraits) mayBeUsedUp() bool {
-	return t.hasCredentials || t.isPoll || t.isRandom && t.hasQuery
+	return t.hasCredentials || t.signature.isFound || t.isPoll || t.isRandom && t.hasQuery
 }
 
 // hasCredentialParameter reports whether a parameter of url is named like a credential. It also
@@ -49,6 +54,8 @@ const (
 	// leastChanges is how many changes between digits, small letters and capitals make randomLength
 	// characters of a URL count as random. A random token has about seven, and words have next to none.
 	leastChanges = 4
+	// hashLength is how many hexadecimal digits in a row count as random, however few changes they have.
+	hashLength = 24
 )
 
 type characterClass uint8
@@ -75,12 +82,12 @@ func classOf(c byte) characterClass {
 	return separator
 }
 
-// hasRandomPart reports whether url has a UUID, or 16 or more random characters.
+// hasRandomPart reports whether url has a UUID, a hash, or 16 or more random characters.
 func hasRandomPart(url string) bool {
 	// changes has a bit for each of the last randomLength characters, which is set if the character
 	// counts as a change between digits, small letters and capitals.
 	var changes uint16
-	length, previous := 0, separator
+	length, hexadecimal, previous := 0, 0, separator
 	for i := range len(url) {
 		class := classOf(url[i])
 		changes <<= 1
@@ -96,7 +103,10 @@ func hasRandomPart(url string) bool {
 			changes |= 1
 		}
 
-		if length >= randomLength && bits.OnesCount16(changes) >= leastChanges {
+		if hexadecimal++; class != digit && (url[i]|0x20 < 'a' || url[i]|0x20 > 'f') {
+			hexadecimal = 0
+		}
+		if hexadecimal >= hashLength || length >= randomLength && bits.OnesCount16(changes) >= leastChanges {
 			return true
 		}
 		previous = class

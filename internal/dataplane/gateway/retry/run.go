@@ -78,7 +78,7 @@ func pageOf(req *pipeline.Request) exits.Page {
 
 	page := exits.Page{
 		Address: req.Address, ServerName: req.ServerName, Path: req.Path,
-		Use: req.Traits.Refetch(), OwnExit: req.BelongsToExit(),
+		Use: req.Traits.Refetch(), Link: req.Traits.Link, OwnExit: req.BelongsToExit(),
 		IsPost: req.Method == http.MethodPost, IsHead: req.Method == http.MethodHead,
 		HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
 		Key: req.Traits.Key, Range: req.Traits.Range, HasCookies: req.Traits.HasCookies(), BestEffort: req.IsThirdParty(),

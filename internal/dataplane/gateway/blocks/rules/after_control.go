@@ -26,6 +26,14 @@ type EndedCheck struct {
 	WasRefusedBefore bool
 	// NewURLsInARow counts the different rejected requests in a row that were not refused before.
 	NewURLsInARow int
+	// RefusedInARow is as in Response.
+	RefusedInARow int
+	// HasExpired says that the URLs of all waiting requests state an end that has passed.
+	HasExpired bool
+	// IsSigned says that the URL of the first waiting request has credentials of its own.
+	IsSigned bool
+	// OwnExit says that this request has a session or a login.
+	OwnExit bool
 }
 
 // Cause is what a check has found out about whether its exit causes the rejections.
@@ -167,6 +175,12 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional, ExitNotCleared: true}},
 	},
 	{
+		// The refused link states an end that has passed, so that no exit would be served.
+		Name: "link-has-expired",
+		When: func(v EndedCheck) bool { return v.HasExpired },
+		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, ExitNotCleared: true, NoSearch: true}},
+	},
+	{
 		// Any number of pages may never have had the text that the Site expects.
 		Name: "text-may-never-have-been-there",
 		When: func(v EndedCheck) bool { return v.Exit.LastSign.Lacks != 0 && !v.Exit.IsOnTrial },
@@ -231,12 +245,21 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 
 func (v EndedCheck) wasRefused() bool { return v.Exit.LastSign.Outcome == site.Refused }
 
+// mayHaveLapsed reports whether the refused URLs may be signed links that have lapsed together, as those
+// of one album do. Their exit is then blamed only if refused links work through other exits, which a
+// session cannot try. A longer run may be a ban of every exit, which would cost the whole crawl.
+func (v EndedCheck) mayHaveLapsed() bool {
+	othersServe := v.KnownOfLast.RetryHelps && v.RefusedInARow < v.NewURLsInARow
+	isExplained := othersServe || v.KnownOfLast.MeansLimit || v.Exit.IsOnTrial
+	return v.IsSigned && model.IsBareRefusal(v.Exit.LastSign) && !v.OwnExit && !isExplained && v.RefusedInARow <= mostMissingInARow
+}
+
 // areTooManyInARow reports whether so many different requests were rejected that the exit must have
 // caused the rejections. A crawl without control requests needs fewer, because it has no other
 // evidence, but twice as many if the site has recently forbidden single requests.
 func (v EndedCheck) areTooManyInARow() bool {
 	switch {
-	case v.WasRefusedBefore:
+	case v.WasRefusedBefore, v.mayHaveLapsed():
 		return false
 	case !v.LacksControl, !v.Exit.HasWorked:
 		return v.NewURLsInARow >= model.URLsWithoutControl

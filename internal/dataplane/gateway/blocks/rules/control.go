@@ -114,7 +114,7 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 		// to the whole group.
 		Name: "group-is-refused-front-page",
 		When: func(v NewCheck) bool {
-			refusedBefore := v.FrontPageWasRefused && !v.Exit.WasServed
+			refusedBefore := v.FrontPageWasRefused && (!v.Exit.WasServed || v.LacksControl)
 			return v.Source == model.FrontPage && (v.Exit.IsOnTrial || refusedBefore)
 		},
 		Then: NoAnswer,
@@ -172,8 +172,8 @@ type Response struct {
 	LimitsClients bool
 }
 
-// mostMissingInARow is how many refused files in a row a working file excuses. A longer run may be
-// a ban or a limit behind a cache.
+// mostMissingInARow is how many refused files in a row may be missing, or have links that have lapsed.
+// A longer run may be a ban, or a limit behind a cache.
 const mostMissingInARow = 20
 
 // Control says what the response to a control request shows about whether the exit has caused a

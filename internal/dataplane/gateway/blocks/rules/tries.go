@@ -70,7 +70,7 @@ var ExtraTries = newTable("ExtraTries", []Rule[Judged, Allowance]{
 		// Further tries have not helped other URLs.
 		Name: "none-beside-bad-urls",
 		When: func(v Judged) bool {
-			return v.Ruling.Verdict == Unknown && !v.Sign.HasRetryAfter && v.Known.MeansBadURL
+			return v.Ruling.Verdict == Unknown && !v.Sign.HasRetryAfter && (v.Known.MeansBadURL || v.URL.FollowsDeadLink)
 		},
 	},
 	{

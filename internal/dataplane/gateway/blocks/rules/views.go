@@ -98,6 +98,9 @@ type EarlierTries struct {
 
 // URL is what the site has done with this URL, and with similar ones.
 type URL struct {
+	// FollowsDeadLink says that the URL is signed, and that a refused request has been given up since
+	// the site's last page.
+	FollowsDeadLink bool
 	// WasGivenUp says that a client has just got this rejection for the same URL.
 	WasGivenUp bool
 	// RetriedInVain counts the URLs that were given up with this kind of rejection since a retry

@@ -19,6 +19,8 @@ type Request struct {
 	// Login identifies the request's cookies and credentials. It is 0 if there are none.
 	Login  uint64
 	IsHead bool
+	// HasExpired says that the URL states an end, which has passed.
+	HasExpired bool
 }
 
 var seed = maphash.MakeSeed()
@@ -33,6 +35,8 @@ type Memory struct {
 	refused refusedRun
 	// doubted has the hashes of the requests that may be forbidden (doubted.go).
 	doubted []uint64
+	// ignoresExpiry says that the last URL that the site has served had expired.
+	ignoresExpiry bool
 }
 
 // Served takes a request that has got a normal response.
@@ -40,12 +44,18 @@ func (m *Memory) Served(r Request) {
 	m.bad.served(r)
 	m.heads.served(r)
 	m.refused.inARow = 0
+	m.refused.hasGivenUp = false
+	m.ignoresExpiry = r.HasExpired
 }
+
+// HasExpired reports whether r states an end that has passed, and that the site may enforce.
+func (m *Memory) HasExpired(r Request) bool { return r.HasExpired && !m.ignoresExpiry }
 
 // GaveUp takes a request that has failed for good with that kind of rejection. isBadURL says that
 // the request had several tries, and that its exit was shown to work.
 func (m *Memory) GaveUp(r Request, sign site.Sign, isBadURL bool) {
 	m.heads.add(r, sign)
+	m.refused.hasGivenUp = m.refused.inARow > 0
 	if isBadURL {
 		m.bad.add(r, sign)
 	}

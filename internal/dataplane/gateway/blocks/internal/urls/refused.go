@@ -10,6 +10,8 @@ import (
 // They may be forbidden or limited, or their exits may be banned.
 type refusedRun struct {
 	inARow int
+	// hasGivenUp says that a request has failed for good during the run.
+	hasGivenUp bool
 	// prefix is the site.PlainPrefix that the refused URLs have in common. It is kept after the
 	// site has served a page again.
 	prefix string
@@ -32,3 +34,6 @@ func (m *Memory) RefusedInARow() int { return m.refused.inARow }
 
 // RefusedPrefix returns what the paths of the last run of refusals have in common, or "".
 func (m *Memory) RefusedPrefix() string { return m.refused.prefix }
+
+// HasGivenUpInRun reports whether a request has failed for good since the site has begun to refuse all.
+func (m *Memory) HasGivenUpInRun() bool { return m.refused.hasGivenUp }
