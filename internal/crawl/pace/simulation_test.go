@@ -248,7 +248,7 @@ func (w *world) send(g *replica, c *crawler) {
 	w.carryOut(g, effects)
 	c.rejections = append(c.rejections, r)
 	c.request.Request = retry.Request{
-		Mode: retry.InspectedInTunnel, Repeat: retry.Always, MaxTries: site.DefaultMaxTries,
+		Inspected: true, Repeat: retry.Always, MaxTries: site.DefaultMaxTries,
 		Page: exits.Page{Deadline: w.time().Add(time.Hour)},
 	}
 

@@ -106,7 +106,7 @@ func (s scene) play(t *testing.T) (o outcome) {
 			Summary: &site.Summary{Grade: site.Served, Large: s.largePage},
 		})
 		served.End(exits.Conclusion{})
-		rejected, suspect := fleet.Try(t, "", "/secret"), &exits.Suspect{
+		rejected, suspect := fleet.Try(t, "", "/secret"), &blocks.Rejection{
 			Sign: site.Sign{Outcome: site.Refused, Name: "403"},
 		}
 		sender.Start(rejected.End(exits.Conclusion{Suspect: suspect}), &message.Request{

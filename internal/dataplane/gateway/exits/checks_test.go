@@ -235,7 +235,7 @@ func TestVerdict_IsNotAwaitedWhileItsControlIsQueued(t *testing.T) {
 		g.serves("a")
 		g.load("b", 1)
 		r := g.page().gets("a")
-		r.try.End(exits.Conclusion{Suspect: &exits.Suspect{Sign: forbidden.Sign}}) // the control never returns
+		r.try.End(exits.Conclusion{Suspect: &blocks.Rejection{Sign: forbidden.Sign}}) // the control never returns
 		explanation, _, waited := r.verdict()
 		expect(g, "the wait", waited, 30*time.Second)
 		expect(g, "the basis", explanation.Basis, rules.IdleExit)

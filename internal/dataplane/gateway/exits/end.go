@@ -3,7 +3,6 @@ package exits
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
@@ -11,22 +10,13 @@ import (
 // try's exit.
 type Conclusion struct {
 	// Suspect, unless it is nil, asks for a verdict on whether the exit has caused the try's
-	// rejection. The caller may then call AwaitVerdict.
-	Suspect *Suspect
+	// rejection. End fills in its Request, and the caller may then call AwaitVerdict.
+	Suspect *blocks.Rejection
 	// Blame names the cause of the failure if the try has got no usable response and Suspect is nil.
 	Blame Blame
 	// Passed says that the request moves on to another exit after a rejection, without asking for a
 	// verdict on that rejection.
 	Passed bool
-}
-
-// Suspect is what package retry knows about a rejected try. Its fields are as in blocks.Rejection.
-type Suspect struct {
-	Sign       site.Sign
-	RetryAfter time.Duration
-	Guesses    int
-	Last       bool
-	NeedsProof bool
 }
 
 // Blame says who has caused a try to fail. A site that is down counts against no proxy.
@@ -85,7 +75,7 @@ func (t *Try) End(c Conclusion) (checks []*Check) {
 	t.subject.Crawled.Tried(now)
 	if c.Suspect != nil {
 		t.suspicion = &suspicion{t: t, began: now}
-		checks = t.suspicion.judge(c.Suspect, now)
+		checks = t.suspicion.judge(*c.Suspect, now)
 	}
 
 	if c.Passed && !t.request().isRobots() {

@@ -252,7 +252,7 @@ func TestRatePerExit_PacesEachExitSeparately(t *testing.T) {
 		g.set("a b")
 		g.setSite(ratePerExit(3))
 		rejected := g.page(via("b")).gets("b")
-		rejected.receives(overloaded).ends(exits.Conclusion{Suspect: &exits.Suspect{Sign: overloaded.Sign, Guesses: 1}})
+		rejected.receives(overloaded).ends(exits.Conclusion{Suspect: &blocks.Rejection{Sign: overloaded.Sign, Guesses: 1}})
 		g.pass(time.Minute)
 		g.serves("a")
 		g.page().needs(func(n *exits.Need) {
@@ -298,7 +298,7 @@ func TestQueuedRequest_IsNotSentThroughAnExitThatHasChanged(t *testing.T) {
 		earlier := g.page(bestEffort).gets("a")
 		limit := retryAfter(2 * time.Hour)
 		g.after(justBefore, func() {
-			earlier.try.End(exits.Conclusion{Suspect: &exits.Suspect{Sign: limit.Sign, RetryAfter: limit.RetryAfter}})
+			earlier.try.End(exits.Conclusion{Suspect: &blocks.Rejection{Sign: limit.Sign, RetryAfter: limit.RetryAfter}})
 		})
 		g.page(inSession).acquire()
 		expect(g, "the open tries", len(g.report().Open), 0)

@@ -12,7 +12,7 @@ import (
 // findRotation has the shop refuse one connection through a list's only entry, while it serves new ones.
 func (g *gateway) findRotation(name string) {
 	r := g.page(via(name)).gets(name).receives(forbidden)
-	for _, check := range r.try.End(exits.Conclusion{Suspect: &exits.Suspect{Sign: forbidden.Sign}}) {
+	for _, check := range r.try.End(exits.Conclusion{Suspect: &blocks.Rejection{Sign: forbidden.Sign}}) {
 		for control := check.Next(g.Context()); control != nil; control = check.Next(g.Context()) {
 			control.Try.TakeTurn(g.Context())
 			result := exits.ControlResult{Summary: page, Conclusive: true, Reused: true}

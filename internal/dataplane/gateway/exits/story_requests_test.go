@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/exitstest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
@@ -187,7 +188,7 @@ func (r *request) isServed() *request { return r.receives(page).ends(exits.Concl
 
 // isRejected ends the try with a rejection that is judged.
 func (r *request) isRejected(s site.Summary) *request {
-	r.receives(s).ends(exits.Conclusion{Suspect: &exits.Suspect{Sign: s.Sign, RetryAfter: s.RetryAfter}})
+	r.receives(s).ends(exits.Conclusion{Suspect: &blocks.Rejection{Sign: s.Sign, RetryAfter: s.RetryAfter}})
 	r.need.Responded = true
 	r.need.Rejections = append(r.need.Rejections, r.try.RejectedTry())
 	return r

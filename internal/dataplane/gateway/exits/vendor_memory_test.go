@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -70,7 +71,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 					Epoch: "e", Spent: []gatewayapi.SpentExit{{Name: try.ExitName(), Banned: true}},
 				}, false)
 			} else {
-				conclusion.Suspect = &Suspect{Sign: challenge.Sign}
+				conclusion.Suspect = &blocks.Rejection{Sign: challenge.Sign}
 			}
 
 			for _, check := range try.End(conclusion) {

@@ -45,11 +45,7 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 
 // judge records the site's rejection of the try, and carries out the effects. It returns the checks
 // of other exits that the rejection starts. The rejected try is still registered as open.
-func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
-	rejection := blocks.Rejection{
-		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses,
-		Last: suspect.Last, NeedsProof: suspect.NeedsProof,
-	}
+func (s *suspicion) judge(rejection blocks.Rejection, now time.Time) []*Check {
 	confirmEarlierLimit(s.t)
 	judged, effects := s.record(rejection, now)
 	s.rejection = judged

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 )
@@ -251,7 +252,7 @@ func TestRetry_WaitsOnlyForAProxyThatItHasNotTried(t *testing.T) {
 // unproven ends the try with a rejection for which no control was possible, so that its exit may
 // still turn out to be the cause.
 func (r *request) unproven() *request {
-	r.receives(overloaded).ends(exits.Conclusion{Suspect: &exits.Suspect{Sign: overloaded.Sign, Guesses: 3}})
+	r.receives(overloaded).ends(exits.Conclusion{Suspect: &blocks.Rejection{Sign: overloaded.Sign, Guesses: 3}})
 	r.need.Exclusions.Unproven = append(r.need.Exclusions.Unproven, r.try)
 	return r.passes()
 }

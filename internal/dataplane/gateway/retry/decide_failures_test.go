@@ -41,13 +41,13 @@ func TestFailures_OnlyTriesThatMayHaveReachedTheSiteSpendMaxTries(t *testing.T) 
 }
 
 func TestFailures_ARequestThatTheSiteMayHaveIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
-	search := Request{Mode: Plain, Repeat: IfUnanswered}
+	search := Request{Repeat: IfUnanswered}
 	checkStories(t, map[string]story{
 		"a plain search with a body": {
 			search, 4, []played{reset}, "retry if free (suspected)",
 		},
 		"not an inspected one whose body is gone": {
-			Request{Mode: InspectedPlain, Repeat: IfUnanswered}, 4, []played{reset},
+			Request{Inspected: true, Repeat: IfUnanswered}, 4, []played{reset},
 			"fail connection_terminated (unclear)",
 		},
 		"a site can imitate a proxy that has no route": {

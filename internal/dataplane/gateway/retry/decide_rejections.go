@@ -53,7 +53,7 @@ func (s *State) afterRejection(e *Event) Action {
 // suspicion describes the rejection e so that package blocks can judge it. It lets blocks guess the
 // cause instead of sending a control request, with two exceptions: the last try of a request that
 // waits for its verdict, and an image that has too little time left for further tries.
-func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
+func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 	b := &s.blocked
 	b.sign = e.Sign
 	b.retryAfter = e.RetryAfter
@@ -65,7 +65,7 @@ func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
 		guesses = 1
 	}
 
-	return &exits.Suspect{
+	return &blocks.Rejection{
 		Sign:       e.Sign,
 		RetryAfter: e.RetryAfter,
 		Guesses:    guesses,

@@ -127,7 +127,7 @@ func (s *State) afterBriefRejection(e *Event) Action {
 	}
 
 	s.noteResponse()
-	a.PassExit = a.next != sameExits && !keepsExit
+	a.Passed = a.next != sameExits && !keepsExit
 	return a
 }
 

@@ -136,14 +136,8 @@ type Action struct {
 	NotBefore time.Time
 	// Response is the error that the client gets if Step is Fail.
 	Response *message.Failure
-	// Suspect, unless it is nil, asks package exits what the try means for its exit. It is part of
-	// the try's exits.Conclusion.
-	Suspect *exits.Suspect
-	// Blame says who has caused the try to fail. It is part of the try's exits.Conclusion.
-	Blame exits.Blame
-	// PassExit says that further tries of the request avoid this try's exit, after a rejection that
-	// gets no verdict. It is part of the try's exits.Conclusion.
-	PassExit bool
+	// Conclusion is what the try means for its exit.
+	exits.Conclusion
 	// Cause is the error that explains a failed try.
 	Cause *message.Failure
 

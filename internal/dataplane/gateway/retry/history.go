@@ -65,7 +65,7 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 		h.addSuspicion(e, a.Suspect)
 	case e.Kind == Failed, e.Kind == BrokenOff:
 		h.addFailure(e, a.Blame, was)
-	case a.PassExit:
+	case a.Passed:
 		h.pass(e, was)
 	}
 
@@ -88,7 +88,7 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 
 // addSuspicion updates the history for a try that is about to be judged. That try has reached the
 // site, so the earlier failures of the request no longer count.
-func (h *history) addSuspicion(e *Event, r *exits.Suspect) {
+func (h *history) addSuspicion(e *Event, r *blocks.Rejection) {
 	if !e.SessionIsNew { // a new session must not return to the exits that it has left
 		h.readmit()
 	}

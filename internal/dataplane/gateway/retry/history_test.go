@@ -184,10 +184,10 @@ func checkHistories(t *testing.T, cases map[string]historyCase) {
 }
 
 var (
-	aTunnel        = Request{Mode: Tunnel}
-	aPage          = Request{Mode: InspectedInTunnel, Repeat: Always}
-	aSessionTunnel = Request{Mode: Tunnel, Binding: Session}
-	aSessionPage   = Request{Mode: InspectedInTunnel, Repeat: Always, Binding: Session}
+	aTunnel        = Request{}
+	aPage          = Request{Inspected: true, Repeat: Always}
+	aSessionTunnel = Request{Binding: Session}
+	aSessionPage   = Request{Inspected: true, Repeat: Always, Binding: Session}
 
 	deadProxy = transport.Fault{Cause: transport.Closed, Progress: transport.Dialing}
 	noRoute   = transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Connected, Status: 502}
@@ -376,7 +376,7 @@ func TestHistory_HasOneLastResort(t *testing.T) {
 	}
 
 	finalLink := func(e *Event) { e.MayReturn, e.Final = true, true }
-	twoStated := Request{Mode: InspectedInTunnel, Repeat: Always, MaxTries: 2, StatesMaxTries: true}
+	twoStated := Request{Inspected: true, Repeat: Always, MaxTries: 2, StatesMaxTries: true}
 	unexplained := func(e *Event) { e.Unexplained = 1 }
 	checkHistories(t, map[string]historyCase{
 		"a response that fits needs none": {
@@ -394,7 +394,7 @@ func TestHistory_HasOneLastResort(t *testing.T) {
 		"a site that refuses all exits readmits none": {
 			aPage, []step{fails("a0", deadProxy), findsNone(exits.LastResort, 0)}, "not a0, last resort",
 		},
-		"a pinned request begins with it": {Request{Mode: Plain, Binding: Pinned}, nil, "last resort"},
+		"a pinned request begins with it": {Request{Binding: Pinned}, nil, "last resort"},
 		"the last stated try still heeds the evidence": {
 			twoStated, []step{rejects("a0", false, blocks.Paused, unexplained)}, "",
 		},

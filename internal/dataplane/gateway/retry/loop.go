@@ -53,7 +53,6 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	event := r.try(ctx)
 	for {
 		next := r.decide(&event)
-		conclusion := exits.Conclusion{Suspect: next.Suspect, Blame: next.Blame, Passed: next.PassExit}
 		if next.Suspect != nil {
 			r.last.Attempt.KeepIn = event.Pool
 		}
@@ -67,10 +66,10 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 
 		if next.Step == Relay {
 			r.recordRule(event.Kind, &next)
-			return r.relay(conclusion), nil
+			return r.relay(next.Conclusion), nil
 		}
 
-		r.endTry(event.Kind, next.Cause, conclusion)
+		r.endTry(event.Kind, next.Cause, next.Conclusion)
 		r.recordRule(event.Kind, &next)
 		if next.Suspect != nil {
 			r.state.history.addRejection(r.current.RejectedTry())

@@ -58,7 +58,7 @@ func (r *run) anotherTryMayHelp(page *message.Head) bool {
 	if s.Repeat != Always || page.Status == http.StatusGatewayTimeout {
 		return false
 	}
-	if s.Mode == Plain && s.hasRepeatsLeft(maxBriefRepeats) {
+	if !s.Inspected && s.hasRepeatsLeft(maxBriefRepeats) {
 		return true
 	}
 	return s.mayAskPeer() && r.peerMayHelp(page)

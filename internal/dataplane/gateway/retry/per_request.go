@@ -76,7 +76,7 @@ func (s *State) afterPaidRejection(e *Event) Action {
 	}
 
 	s.noteResponse()
-	a := Action{Step: Retry, Rule: retryPaidRejection, NotBefore: resume, PassExit: e.Rotating}
+	a := Action{Step: Retry, Rule: retryPaidRejection, NotBefore: resume, Passed: e.Rotating}
 	if e.HasDearer {
 		a.next = higherTier
 	}

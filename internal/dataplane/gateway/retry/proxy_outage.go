@@ -118,7 +118,7 @@ func (s *State) addLosses(losses []tries.Loss) {
 // failRound records that a proxy has failed in the current round of tries. It does nothing for the
 // kinds of request that do not wait for a proxy outage to end.
 func (s *State) failRound() {
-	if s.Mode < InspectedPlain || s.Binding >= StrictSession || s.BestEffort {
+	if !s.Inspected || s.Binding >= StrictSession || s.BestEffort {
 		return
 	}
 

@@ -8,8 +8,9 @@ import (
 
 // Request holds the properties of a request that are common to all of its tries.
 type Request struct {
-	Mode    Mode
-	Binding Binding
+	// Inspected says that the gateway classifies the response. Otherwise it only relays it.
+	Inspected bool
+	Binding   Binding
 	// Repeat says whether the request may be sent again after the current try. It can differ
 	// between tries.
 	Repeat Repeat
@@ -28,18 +29,6 @@ type Request struct {
 	// DialTimeout bounds one try to open a tunnel.
 	DialTimeout time.Duration
 }
-
-// Mode says whether a request is a tunnel or an HTTP request, and whether the gateway inspects its
-// response.
-type Mode uint8
-
-// The modes. In the modes Tunnel and Plain, the gateway relays the response without inspecting it.
-const (
-	Tunnel Mode = iota
-	Plain
-	InspectedPlain
-	InspectedInTunnel
-)
 
 // Binding says how free a request is to change its exit.
 type Binding uint8

@@ -42,7 +42,7 @@ type run struct {
 func newRun(o *Options, req *pipeline.Request) *run {
 	r, page := &run{o: o, req: req, reason: req.Reason}, pageOf(req)
 	r.state = NewState(Request{
-		Mode:          modeOf(req),
+		Inspected:     req.Inspected,
 		Binding:       bindingOf(req),
 		Repeat:        repeatOf(req.Request),
 		Page:          page,
@@ -112,18 +112,6 @@ func isDecoration(req *message.Request) bool {
 	}
 	kind := site.ResourceOf(req)
 	return kind == site.Image || kind == site.Font || kind == site.Media
-}
-
-func modeOf(req *pipeline.Request) Mode {
-	switch {
-	case req.IsTunnel():
-		return Tunnel
-	case !req.Inspected:
-		return Plain
-	case req.Inside == message.NoTunnel:
-		return InspectedPlain
-	}
-	return InspectedInTunnel
 }
 
 func bindingOf(req *pipeline.Request) Binding {

@@ -127,7 +127,7 @@ func (s *State) testsTunnel() bool { return s.failures.tunnelTestFor != nil }
 
 // inspected reports whether the gateway classifies the response to the next try. It does not for a
 // tunnel test, which only checks whether another exit reaches the site.
-func (s *State) inspected() bool { return s.Mode >= InspectedPlain && !s.testsTunnel() }
+func (s *State) inspected() bool { return s.Inspected && !s.testsTunnel() }
 
 // inSession reports whether the next try belongs to a session. A tunnel test, which only checks
 // whether another exit reaches the site, does not.

@@ -235,14 +235,14 @@ func checkStories(t *testing.T, stories map[string]story) {
 
 // The requests and the events of the stories.
 var (
-	tunnel = Request{Mode: Tunnel}
-	get    = Request{Mode: Plain, Repeat: Always}
-	post   = Request{Mode: Plain}
-	page   = Request{Mode: InspectedInTunnel, Repeat: Always}
-	order  = Request{Mode: InspectedInTunnel}
+	tunnel = Request{}
+	get    = Request{Repeat: Always}
+	post   = Request{}
+	page   = Request{Inspected: true, Repeat: Always}
+	order  = Request{Inspected: true}
 	// advert is a resource of another site on a browser's page.
-	advert  = Request{Mode: InspectedInTunnel, Repeat: Always, Page: exits.Page{BestEffort: true}}
-	robots  = Request{Mode: InspectedInTunnel, Repeat: Always, Page: exits.Page{Path: "/robots.txt"}}
+	advert  = Request{Inspected: true, Repeat: Always, Page: exits.Page{BestEffort: true}}
+	robots  = Request{Inspected: true, Repeat: Always, Page: exits.Page{Path: "/robots.txt"}}
 	boundBy = func(r Request, b Binding) Request { r.Binding = b; return r }
 
 	opened, normal, blocked = played{Event: Event{Kind: Opened}}, played{Event: Event{Kind: Normal}}, played{
