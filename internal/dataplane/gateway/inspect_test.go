@@ -386,9 +386,10 @@ func TestInspect_RelaysTheGreetingOfAServerThatClosesAtOnce(t *testing.T) {
 
 func TestInspect_NoFieldOfARequestChangesTheDestination(t *testing.T) {
 	w := newWeb(t, func(w http.ResponseWriter, v visit) { io.WriteString(w, v.Host) })
-	destinations := make(chan string, 10)
+	destinations := make(chan string, 2)
 	w.addFaulty("a", func(c net.Conn, req *http.Request, _ int) bool {
 		destinations <- req.Method + " " + req.RequestURI
+		io.WriteString(c, "HTTP/1.1 403 Forbidden\r\n\r\n")
 		return false
 	})
 

@@ -24,8 +24,6 @@ type Outcome struct {
 	// Fields has the response's header fields from which package platforms recognizes a hosting
 	// platform. It is set for the kind Inspected.
 	Fields platforms.Fields
-	// IsLate says that the try follows others after which its request would have been given up.
-	IsLate bool
 	// MayBeErrorPage says that the response may be the proxy's own page for a refused connection.
 	MayBeErrorPage bool
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -99,9 +98,7 @@ func (r *recorder) recordResponse() {
 		r.m.record(r.t, blocks.Unwelcome{Sign: o.Summary.Sign}, r.now)
 	default:
 		keepDistantEnd(r.t, o.Summary.RetryAfter, r.now)
-		if !o.IsLate || r.t.Effort == breadth.Full { // the late tries of dead hosts coincide, like a shared limit
-			r.t.corroborated = r.m.evidence.PlatformRejected(&r.t.subject, r.platformResponse(), r.now)
-		}
+		r.t.corroborated = r.m.evidence.PlatformRejected(&r.t.subject, r.platformResponse(), r.now)
 		r.found.Assessment = assess(r.t, o.Earlier, r.now)
 		if newRotationCheck(r.t, o.Summary.Sign, r.now) != nil {
 			r.found.Pool = transport.RejectedPool

@@ -25,8 +25,6 @@ const (
 
 	// freeTries are the rejections that the exit or the login has or may have caused.
 	freeTries
-	// chanceTries were retried as random rejections, after the verdict blocks.Occasional.
-	chanceTries
 	// forbiddenTries have got the verdict blocks.Forbidden. The second try gets past a random 403.
 	forbiddenTries
 	// tierTries are the rejections that the URL may have caused, since they last moved the request up.
@@ -42,9 +40,9 @@ const (
 	unansweredTries
 	// brokenTries have an incomplete body, and were taken for random failures.
 	brokenTries
-	// idleCloses have met a connection that was closed while idle. A URL that drops its connection looks
-	// the same, so the request reuses no connection afterwards.
-	idleCloses
+	// staleConnections may have failed because of their connection, such as one that was closed while
+	// idle. A URL that drops its connection looks the same, so the request reuses none afterwards.
+	staleConnections
 
 	// failedExits are the failures that no bound below covers.
 	failedExits
@@ -68,7 +66,7 @@ const (
 
 // fixedLimits has the bounds that are the same for every request.
 var fixedLimits = map[bound]int{
-	paidTries: 2, idleCloses: 1, freeTries: 32, forbiddenTries: 2, exploringTries: 20,
+	paidTries: 2, staleConnections: 1, freeTries: 32, forbiddenTries: 2, exploringTries: 20,
 	failedExits: 3, unservedIDs: 5, unroutableExits: 32, randomFailures: 8, cutTries: 3,
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
@@ -15,18 +14,10 @@ import (
 // failure of the proxy or of the site. If the host has never worked, the rules in this file take
 // such a failure to mean that the host cannot be reached.
 
-const (
-	// probeTime is long enough for the operator to mark a proxy as failed after three health
-	// probes.
-	probeTime = 3500 * time.Millisecond
-	// probePause is the pause between the tries of a request that waits for health probes of its
-	// proxy.
-	probePause = 400 * time.Millisecond
-	// firstPageTime is the minimum time before repeated error pages are taken for a dead link. In
-	// that time, a site that signals rate limits with 503 can serve its first page to another
-	// request, which shows that the site works.
-	firstPageTime = 3 * time.Second
-)
+// firstPageTime is the minimum time before repeated error pages are taken for a dead link. In that time,
+// a site that signals rate limits with 503 can serve its first page to another request, which shows
+// that the site works.
+const firstPageTime = 3 * time.Second
 
 // closedTunnel reports whether the proxy has accepted a connection, and has closed it instead of
 // opening a tunnel.
@@ -65,33 +56,6 @@ func readAsDeadLink(e *Event, inspected bool) {
 		e.Sign = site.NoConnection
 		e.NeedsProbe = !e.ServesOthers
 	}
-}
-
-// probeWait keeps a request from failing before the operator's health probes have shown whether its
-// proxies are broken, as they are when a vendor renews its proxy list. If they are, the request
-// waits for a working proxy like any other request.
-type probeWait struct {
-	// until is when the wait for health probes ends. It is zero before the first failure that needs
-	// a probe.
-	until time.Time
-	// applies says that the latest try has failed in a way that only a health probe of its proxy
-	// can explain, and did so before the time in the field until.
-	applies bool
-}
-
-func (w *probeWait) update(e *Event) {
-	if e.NeedsProbe && w.until.IsZero() {
-		w.until = e.Now.Add(probeTime)
-	}
-	if e.Kind != NoExit {
-		w.applies = e.NeedsProbe && e.Now.Before(w.until) && e.Effort != breadth.Single
-	}
-}
-
-// outlastsProbes reports whether the request waits for health probes, although the other rules give
-// up after e.
-func (s *State) outlastsProbes(e *Event) bool {
-	return s.probeWait.applies && s.Binding != Pinned && !s.BestEffort && e.Now.Add(probePause).Before(s.Deadline)
 }
 
 // noteErrorPage counts the responses in a row that may be a proxy's own error page. They are judged as

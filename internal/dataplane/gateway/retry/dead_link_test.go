@@ -43,20 +43,20 @@ func TestDeadLink_ARequestOutlastsTheProbesOfAListThatItsVendorRenews(t *testing
 	checkStories(t, map[string]story{
 		"it goes on until the probes are over": {
 			page, 1, []played{closedSocket, closedSocket.after(3 * time.Second), closedSocket.after(4 * time.Second)},
-			"retry in 400ms (unclear), retry in 400ms (unclear), fail destination_unavailable (unclear)",
+			"retry in 250ms (unclear), retry in 500ms (unclear), fail destination_unavailable (unclear)",
 		},
 		"the probes begin with the first closed socket": {
-			page, 1, []played{dead, closedSocket.after(10 * time.Second)}, "retry (proxy), retry in 400ms (unclear)",
+			page, 1, []played{dead, closedSocket.after(10 * time.Second)}, "retry (proxy), retry in 250ms (unclear)",
 		},
 		"a request with tries left takes the next proxy at once": {
 			page, 4, []played{closedSocket}, "retry if free (unclear)",
 		},
 		"a proxy that reports the dead host ends the wait": {
 			page, 1, []played{closedSocket, deadHost},
-			"retry in 400ms (unclear), fail destination_unavailable (unclear)",
+			"retry in 250ms (unclear), fail destination_unavailable (unclear)",
 		},
 		"so does the lack of a working proxy": {
-			page, 1, []played{closedSocket, noExit}, "retry in 400ms (unclear), fail destination_unavailable",
+			page, 1, []played{closedSocket, noExit}, "retry in 250ms (unclear), fail destination_unavailable",
 		},
 		"a host that was given up is not worth it": {
 			page, 1, []played{single(closedSocket)}, "fail destination_unavailable (unclear)",

@@ -38,7 +38,6 @@ func Decide(s State, e Event) (State, Action) {
 	if e.Advice != exits.NoAdvice {
 		a = s.afterAdvice(&e)
 	} else {
-		s.waitsAfterAll = false
 		s.noteTry(&e)
 		a = s.settle(&e, s.applyRules(&e))
 		a = s.history.link.steer(&e, s.blocked.sign, a)
@@ -77,14 +76,13 @@ func (s *State) noteTry(e *Event) {
 		s.tries.charge(paidTries)
 	}
 	if e.Fault.ClosedWhileIdle() && !e.Cut {
-		s.tries.charge(idleCloses)
+		s.tries.charge(staleConnections)
 	}
 	s.noteErrorPage(e)
 	s.noteOutage(e)
 	if e.cause != nil || e.NoSearch {
 		s.late.mayPass = false
 	}
-	s.probeWait.update(e)
 }
 
 func (s *State) applyRules(e *Event) Action {
@@ -122,6 +120,9 @@ func (s *State) settle(e *Event, wanted Action) Action {
 	}
 
 	a := s.end(e, wanted)
+	if s.outage.state == roundFailed {
+		s.wait = exits.NoWait
+	}
 	a.Suspect = wanted.Suspect
 	a.Cause = e.cause
 	a.Blame = e.blame
@@ -146,7 +147,7 @@ func (s *State) afterAdvice(e *Event) Action {
 		a.next = higherTier
 	case exits.WaitAfterAll:
 		a.Rule = retryWaitForExit
-		s.waitsAfterAll = true
+		s.wait = exits.WaitForAny
 		a.next = passedExits
 	case exits.NoAdvice:
 	}
@@ -158,17 +159,11 @@ func (s *State) afterRefusal(e *Event) Action {
 		return stop(stopBudget)
 	}
 
-	// Without another exit, the exits that have failed may be worth another try.
-	f, a := &s.failures, Action{Step: Retry, Rule: retryFailedExits, next: sameExits}
-	switch resume := e.Now.Add(f.retry); {
-	case e.ClientLeft, s.testsTunnel():
-		return stop(stopNoExit)
-	case f.retry > 0 && resume.Before(s.Deadline):
-		f.retry = 0
-		a.NotBefore = resume
-	case !f.again:
+	if e.ClientLeft || s.testsTunnel() || !s.failures.again {
 		return stop(stopNoExit)
 	}
-	f.again = false
-	return a
+
+	// Without another exit, the exits that have failed are worth another try.
+	s.failures.again = false
+	return Action{Step: Retry, Rule: retryFailedExits, next: sameExits}
 }

@@ -74,20 +74,17 @@ func (s *State) applyRemedy(e *Event) Action {
 	s.addFailure(e, help, wait)
 
 	a, spent := retryBy(rule), s.spent()
-	switch recovered := e.Now.Add(forRecovery.After(spent - 1)); {
+	turnedAway := e.unreachable || e.cause == failure.SiteReset && !e.SiteHasWorked
+	switch {
 	case help == noRemedy:
 		return stop(rule)
 	case help == testTunnelFirst:
 		s.failures.tunnelTestFor = e.cause
-	case help == sameExit:
-		if e.cause == failure.SiteReset && spent > 1 && !e.SiteHasWorked {
-			// The site may enforce a rate limit by closing connections, so the retry is delayed.
-			a.NotBefore = s.resumeAfter(forLimit.After(spent-1), e.Now)
-		}
-	case s.tries.used(failedExits) >= triesPerTier && e.HasDearer && e.blame != exits.BlameCertificate:
+	case help == otherExit && s.tries.used(failedExits) >= triesPerTier && e.HasDearer && e.blame != exits.BlameCertificate:
 		return Action{Step: Retry, Rule: retryTierFailed, next: higherTier}
-	case e.unreachable && spent > 1 && recovered.Before(s.Deadline):
-		a.NotBefore = recovered
+	case turnedAway && spent > 1:
+		// The site may be restarting, or may enforce a rate limit by closing connections.
+		a.NotBefore = s.resumeAfter(forRecovery.After(spent-1), e.Now)
 	}
 	return a
 }
@@ -118,7 +115,7 @@ func (s *State) afterUnreachable(e *Event) Action {
 		a = stop(stopNoTriesLeft)
 	default:
 		s.forgetFailures()
-		s.failures = failures{last: e.cause, wait: exits.WaitForAny}
+		s.failures.last = e.cause
 	}
 
 	e.blame = exits.BlameNobody // the verdict will say
@@ -194,16 +191,11 @@ func (s *State) remedy(e *Event) (remedy, Rule) {
 // addFailure charges the failed try e, and records whether the next try waits for an exit.
 func (s *State) addFailure(e *Event, help remedy, wait exits.Wait) {
 	f := &s.failures
-	f.wait = wait
 	f.again = help == otherExit && e.isWorthRepeating()
-	f.retry = 0
-	if e.unreachable && help == otherExit {
-		f.retry = forRecovery.After(s.tries.used(failedExits))
-	}
 
 	switch {
 	case e.blame == exits.BlameNobody:
-		f.stale = true
+		s.tries.charge(staleConnections)
 		if e.Cut {
 			s.tries.charge(cutTries)
 		}
@@ -222,5 +214,5 @@ func (s *State) addFailure(e *Event, help remedy, wait exits.Wait) {
 	default:
 		s.tries.charge(failedExits)
 	}
-	f.last = e.cause
+	f.last, s.wait = e.cause, wait
 }

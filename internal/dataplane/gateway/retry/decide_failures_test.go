@@ -115,7 +115,7 @@ func TestFailures_ControlsFindOutWhyASiteThatHasWorkedIsUnreachable(t *testing.T
 func TestFailures_ASiteThatHasNeverWorkedGetsTimeToRecover(t *testing.T) {
 	checkStories(t, map[string]story{
 		"one that resets connections is tried again through the only proxy": {
-			page, 4, []played{reset.signed(), noExit}, "retry (unclear), retry in 250ms",
+			page, 4, times(2, reset.signed(), noExit), "retry (unclear), retry, retry in 500ms (unclear), retry",
 		},
 		"but not beyond the wait": {
 			page, 4, []played{deadHost, noExit.after(time.Minute), noExit.after(time.Minute)},

@@ -107,7 +107,6 @@ func (s *State) afterExitsFault(e *Event) Action {
 		b.extra = 0
 	}
 
-	b.wait = exits.WaitForAny
 	if !e.Now.Before(s.Deadline) || s.left(freeTries) < 0 {
 		s.spend(e)
 		if s.left(usualTries) <= 0 {
@@ -136,13 +135,7 @@ func (s *State) afterExitsFault(e *Event) Action {
 		// The rate limit is probably not per address. The request pauses, so that it does not use
 		// up its tries on a long list of exits.
 		rule = retryManyRejections
-		pause = forLimit.After((free - quickFree) / 3)
-	case e.Verdict == blocks.ProbablyOccasional && s.tries.used(chanceTries) > 0 &&
-		b.sign.Outcome == site.Limited && s.left(usualTries)-e.Strikes <= 2:
-		// The next try may be the request's last, so the pause is long enough to outlast a limit on
-		// requests per second.
-		rule = retryLastAfterLimit
-		pause = e.restOf(lastPause)
+		pause = forRecovery.After((free - quickFree) / 3)
 	case e.Strikes > 0 && e.Verdict != blocks.Paused:
 		// Changing the exit without a pause has not helped.
 		rule = retryQuickTryFailed
@@ -156,15 +149,13 @@ func (s *State) afterExitsFault(e *Event) Action {
 // because only then may that tier do better.
 func (s *State) afterChance(e *Event) Action {
 	b := &s.blocked
-	pause := e.restOf(forLuck.After(s.tries.used(chanceTries) + e.Strikes))
+	pause := e.restOf(forLuck.After(s.spent() + e.Strikes))
 	if b.sign.Outcome == site.Limited {
 		// The rate limit may apply to only a part of the site, so the request waits as long as the
 		// site has asked.
 		pause = max(pause, b.retryAfter)
 	}
-	s.tries.charge(chanceTries)
 	s.spend(e)
-	b.wait = exits.WaitForAny
 
 	left := s.left(usualTries) - e.Strikes + e.ExtraTries
 	if left == 1 && b.sign.Outcome == site.Limited && e.Now.Add(lastPause).Before(s.Deadline) {
@@ -221,7 +212,7 @@ func (s *State) afterForbidden(e *Event) Action {
 	}
 	s.tries.charge(tierTries)
 	s.spend(e)
-	b.wait = exits.NoWait
+	s.wait = exits.NoWait
 
 	left := s.left(usualTries) + excused
 	if left <= 0 || extra {
@@ -242,7 +233,7 @@ func (s *State) afterForbidden(e *Event) Action {
 	case s.inSession() && s.left(forbiddenTries) > 0:
 		// The session tries again later: another request may soon find a page that shows whether
 		// the exit is refused, and a control request may have got past a rate limit by luck.
-		b.wait = exits.WaitForAny
+		s.wait = exits.WaitForAny
 		return Action{Step: Retry, Rule: retrySessionKeepsExit, NotBefore: later}
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
 	// A forbidden URL is no reason to move a session. A logged-in request would only get the login

@@ -174,7 +174,7 @@ func TestDecide(t *testing.T) {
 		},
 		"blocks and resets share maxTries": {
 			page, 3, []played{blocked, unknown, reset, blocked, unknown},
-			"verdict, retry in 250ms if free, retry if free (unclear), verdict, replay",
+			"verdict, retry in 250ms if free, retry in 500ms (unclear), verdict, replay",
 		},
 		"a site that rejects many URLs may limit": {
 			page, 4,
@@ -199,7 +199,7 @@ func TestDecide(t *testing.T) {
 		"a failed POST": {order, 4, []played{serverError}, "relay"},
 		"a dead host": {
 			page, 3, []played{deadHost, noExit, deadHost, deadHost},
-			"retry if free (unclear), retry in 250ms if free, retry in 500ms if free (unclear), fail destination_unavailable (unclear)",
+			"retry if free (unclear), retry if free, retry in 500ms if free (unclear), fail destination_unavailable (unclear)",
 		},
 		"a site that has worked is checked": {
 			page, 4, []played{downSite, held, noExit}, "verdict (nobody), retry, fail destination_unavailable",

@@ -81,7 +81,7 @@ func (s *State) tryBriefly(e *Event) Action {
 		s.brief = briefEffort{tier: e.Tier, awaitedFirstPage: s.brief.awaitedFirstPage}
 		s.tries.refund(quickTries)
 	}
-	s.blocked.wait = exits.NoWait
+	s.wait = exits.NoWait
 	if e.MadeRoom && e.Effort == breadth.Brief && !s.brief.waitedForRoom {
 		// The proxy may have refused the connection because it was full, so the request gets one
 		// extra try.
@@ -116,6 +116,7 @@ func (s *State) tryBriefly(e *Event) Action {
 // afterBriefRejection handles the rejection of a request that gets only a few quick tries, as in a
 // broad crawl. When those are used up, the client gets the host's own response.
 func (s *State) afterBriefRejection(e *Event) Action {
+	s.noteResponse()
 	a := s.tryBriefly(e)
 	movesSession := e.SessionHasBetterExit && blocks.MayBeBan(e.Sign)
 	keepsExit := s.inSession() && !movesSession
@@ -126,7 +127,6 @@ func (s *State) afterBriefRejection(e *Event) Action {
 		return stop(stopBriefEffort)
 	}
 
-	s.noteResponse()
 	a.Passed = a.next != sameExits && !keepsExit
 	return a
 }
@@ -221,6 +221,6 @@ func (s *State) explore(e *Event) Action {
 	if s.left(usualTries) > 2 {
 		s.spend(e)
 	}
-	s.blocked.wait = exits.NoWait
+	s.wait = exits.NoWait
 	return retryBy(retryUnseenExit)
 }

@@ -67,14 +67,8 @@ func (s *State) reprieve(e *Event, a Action) Action {
 		return late
 	}
 
-	switch {
-	case s.phase == owingResponse && !s.isToldToWaitTooLong(e):
+	if s.phase == owingResponse && !s.isToldToWaitTooLong(e) {
 		return s.beginLastResort(e)
-	case s.outlastsProbes(e) && !s.canReplay(e):
-		s.probeWait.applies = false
-		s.failures.wait = exits.WaitForAny
-		s.blocked.wait = exits.WaitForAny
-		return Action{Step: Retry, Rule: retryDuringProbes, next: sameExits, NotBefore: e.Now.Add(probePause)}
 	}
 	return a
 }
@@ -83,9 +77,9 @@ func (s *State) reprieve(e *Event, a Action) Action {
 // a paused exit, unless the site has stated a wait.
 func (s *State) beginLastResort(e *Event) Action {
 	s.forgetFailures()
-	s.phase, s.blocked.wait = lastResort, exits.NoWait
+	s.phase, s.wait = lastResort, exits.NoWait
 	if s.blocked.statedEnd.After(e.Now) {
-		s.phase, s.blocked.wait = lastTry, exits.WaitForAny
+		s.phase, s.wait = lastTry, exits.WaitForAny
 	}
 	return Action{Step: LastResort, Rule: retryLastResort, next: allExits, NotBefore: s.blocked.statedEnd}
 }

@@ -52,13 +52,8 @@ func (h *history) pass(e *Event, was tryKind) {
 // further tries avoid the exit although it was not shown to be the cause of the rejection, because
 // that exit has not helped.
 func (h *history) addVerdict(e *Event, was tryKind) {
-	switch e.Basis {
-	case rules.ConcurrentPage, rules.IdleExit:
+	if e.Basis != rules.OwnRejection {
 		return
-	case rules.EarlierExit:
-		h.Exclusions = exits.Exclusions{Failed: h.Exclusions.Failed}
-		return
-	case rules.OwnRejection:
 	}
 
 	if e.Verdict == blocks.Paused || e.Verdict == blocks.PausedOnSuspicion {

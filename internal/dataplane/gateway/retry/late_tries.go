@@ -118,7 +118,7 @@ func (s *State) isWorthLateTry(e *Event) bool {
 // through every exit that it would take.
 func (s *State) blamesURL(rule Rule) bool {
 	if rule == stopNoExit {
-		return s.blocked.wait == exits.NoWait
+		return s.wait == exits.NoWait
 	}
 	return rule == stopNoTriesLeft || rule == stopForbidden || rule == stopBriefEffort || rule == retriesAreInVain
 }
@@ -165,9 +165,8 @@ func (s *State) tryLate(e *Event, a Action) Action {
 	s.noteResponse()
 
 	// A request that has left its tier does not wait for it, because the site may block all its exits.
-	s.blocked.wait = exits.WaitForAny
 	if e.Tier > l.tier {
-		s.blocked.wait = exits.NoWait
+		s.wait = exits.NoWait
 	}
 	s.history.returnToLowest()
 	s.history.stayAtOrBelow(l.tier)

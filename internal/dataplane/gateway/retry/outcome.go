@@ -89,7 +89,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	mayBeDeadLink := isUnmarkedError || summary.Outcome == site.Unreachable
 	found := r.report(exits.Outcome{
 		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary,
-		Fields: platforms.FieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage, IsLate: r.state.late.count > 0,
+		Fields: platforms.FieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
 		MayBeChance: !isNormal && mayBeErrorPage && r.state.mayBlameChance(quality.Connecting, transport.Sent),
 		Step:        quality.Connecting, Sign: summary.Sign,
 		NeedsHTTP2:       isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,

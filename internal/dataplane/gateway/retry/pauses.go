@@ -9,17 +9,12 @@ import (
 
 // These are the series of pauses between the tries of one request.
 var (
-	// forLuck has the pauses before retrying a request whose rejection may have been random.
+	// forLuck has the pauses after a rejection that may have been random, and between rounds of tries
+	// that have not reached the site. They stay short.
 	forLuck = backoff.Doubling{First: 250 * time.Millisecond, Limit: 2 * time.Second}
 	// forRecovery has the pauses that let a site recover or a rate limit expire, once changing the
 	// exit alone has not helped.
-	forRecovery = backoff.Doubling{First: 250 * time.Millisecond, Limit: 4 * time.Second}
-	// forProxies has the pauses between rounds of tries while all proxies fail. They stay short,
-	// because those tries do not reach the site.
-	forProxies = backoff.Doubling{First: 250 * time.Millisecond, Limit: 2 * time.Second}
-	// forLimit has the pauses for a request that is rejected through one exit after another, in
-	// tries that do not count against maxTries.
-	forLimit = backoff.Doubling{First: 250 * time.Millisecond, Limit: 8 * time.Second}
+	forRecovery = backoff.Doubling{First: 250 * time.Millisecond, Limit: 8 * time.Second}
 	// forGuest has the pauses between tries at a host that has served no page yet, and seems to
 	// belong to a hosting platform whose hosts share one rate limit.
 	forGuest = backoff.Doubling{First: time.Second, Limit: 4 * time.Second}

@@ -1,14 +1,21 @@
 package retry
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
+
+// probeTime is long enough for the operator to mark a proxy as failed after three health probes.
+const probeTime = 3500 * time.Millisecond
 
 // proxyOutage keeps an inspected request alive while none of its tries gets past its proxy, as when
 // the user's network drops or a vendor renews its list. The other rules still choose the exits and
@@ -31,6 +38,9 @@ type proxyOutage struct {
 	tiers exits.Tiers
 	// lastMove is the history's last move to a higher tier before the outage.
 	lastMove tierMove
+	// probesEnd is when health probes have shown whether the request's proxies are broken or its host is
+	// dead. It is zero before the first failure that needs them.
+	probesEnd time.Time
 	// hostIsForbidden says that the last try was refused by a group that forbids the request's host.
 	// It is kept for each request, so that a first try still makes room at a proxy that is only full.
 	hostIsForbidden bool
@@ -61,7 +71,8 @@ func (o *proxyOutage) waitCause() gatewayapi.WaitCause {
 // firewall looks like that.
 func (e *Event) stoppedAtProxy() bool {
 	lostProxy := e.LostProxy && e.Aborted == nil
-	return e.Kind == Failed && !e.isFinal() && (e.blame == exits.BlameProxy || refusesTunnel(&e.Fault) || lostProxy)
+	isProxysFailure := e.blame == exits.BlameProxy || refusesTunnel(&e.Fault) || lostProxy
+	return e.Kind == Failed && !e.isFinal() && isProxysFailure
 }
 
 // refusesTunnel reports whether the proxy has declined to open a tunnel, without blaming the site.
@@ -94,6 +105,13 @@ func (s *State) noteOutage(e *Event) {
 		// Waiting would not help, and would occupy a connection that the client needs for other hosts.
 		// The request still waits if another proxy has failed in this round.
 		if s.outage.state == roundBegun {
+			s.outage.state = noOutage
+		}
+	case e.NeedsProbe && !e.Setback.Ordinary:
+		s.outage.probesEnd = cmp.Or(s.outage.probesEnd, e.Now.Add(probeTime))
+		if e.Now.Before(s.outage.probesEnd) && e.Effort != breadth.Single {
+			s.failRound()
+		} else {
 			s.outage.state = noOutage
 		}
 	case e.Kind == Failed:
@@ -132,21 +150,23 @@ func (s *State) failRound() {
 // rules give up after e.
 func (s *State) outlastsOutage(e *Event) bool {
 	mayWait := s.outage.state == roundFailed && !e.isOverBudget() && e.Now.Before(s.Deadline)
-	return mayWait && (e.Kind == NoExit || e.failedAtVia() || e.stoppedAtProxy())
+	return mayWait && (e.Kind == NoExit || e.NeedsProbe || e.failedAtVia() || e.stoppedAtProxy())
 }
 
 // beginRound pauses the request before a new round of tries during a proxy outage, and forgets the
 // failures of the last round. No proxy is blamed for those failures.
 func (s *State) beginRound(e *Event) Action {
 	o := &s.outage
-	resume := s.resumeAfter(forProxies.After(o.rounds), e.Now)
+	resume := s.resumeAfter(forLuck.After(o.rounds), e.Now)
+	if e.NeedsProbe {
+		resume = timing.Earliest(resume, o.probesEnd)
+	}
 	o.state = roundBegun
 	o.rounds++
 	o.tries += s.tries.used(failedTries)
 
 	s.tries.refund(failedTries)
-	s.failures = failures{last: s.failures.last, wait: exits.WaitForAny, stale: s.failures.stale}
-	s.blocked.wait = exits.WaitForAny
+	s.failures, s.wait = failures{last: s.failures.last}, exits.WaitForAny
 	s.history.Tiers, s.history.lastMove = o.tiers, o.lastMove
 	s.history.forgetSuspects()
 	return Action{Step: Retry, Rule: retryProxyOutage, next: sameExits, NotBefore: resume}

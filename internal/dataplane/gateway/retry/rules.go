@@ -25,8 +25,6 @@ const (
 	// More than eight tries were rejected without counting, which suggests an outage or a limit on
 	// the whole site. The request pauses between tries instead of running through a long list.
 	retryManyRejections Rule = "Retry/many-rejections"
-	// The next try may be the last, so it waits long enough to outlast a limit per second.
-	retryLastAfterLimit Rule = "Retry/last-try-after-limit"
 	// The URL or chance is to blame. The try counts, and the next follows after a short pause.
 	retryMayBeChance Rule = "Retry/may-be-chance"
 	// The request has used up its tries, but gets another after a pause. Each try that proves little
@@ -124,11 +122,9 @@ const (
 	// last try through any of them.
 	retryAllExitsRefused Rule = "Retry/every-exit-is-refused"
 	// No try gets past the proxies, as when the network is down. The request pauses and tries them
-	// all again, until its wait is over.
+	// all again, until its wait is over. If only health probes can tell a broken proxy from a dead host,
+	// it does so for a few seconds, until they have run.
 	retryProxyOutage Rule = "Retry/proxies-are-down"
-	// Only health probes can tell a broken proxy from a dead host, so the request is repeated for a
-	// few seconds, until they have run.
-	retryDuringProbes Rule = "Retry/await-health-probes"
 	// The usual tries were rejected, but a limit or a restart may have met them all. The request is
 	// repeated after growing pauses, for as long as the crawl's patience lasts.
 	retryLate Rule = "Retry/late-try"

@@ -57,6 +57,6 @@ func (t *sessionTier) isInHigherTier(e *Event) bool {
 func (s *State) moveSessionDown() Action {
 	s.sessionTier = sessionReturned
 	s.forgetFailures()
-	s.blocked.wait = exits.NoWait
+	s.wait = exits.NoWait
 	return Action{Step: Retry, Rule: retrySessionMovesDown, next: lowerTier}
 }

@@ -22,7 +22,6 @@ type State struct {
 	late        lateTries
 	brief       briefEffort
 	sessionTier sessionTier
-	probeWait   probeWait
 	outage      proxyOutage
 	// firstErrorPage is when the first of the errorPages arrived.
 	firstErrorPage time.Time
@@ -34,9 +33,8 @@ type State struct {
 	// slow says that a try has got no response in time. Later tries may take longer, because the
 	// page may just be slow.
 	slow bool
-	// waitsAfterAll says that the next try waits for an exit to become available, even if the
-	// earlier tries suggest that it should not wait.
-	waitsAfterAll bool
+	// wait says whether the next try waits for an exit. The rule for the last try sets it.
+	wait exits.Wait
 }
 
 // phase says what the client gets if no try succeeds.
@@ -63,17 +61,9 @@ func (p phase) isLast() bool { return p >= lastTry }
 type failures struct {
 	// last is the error that the client gets if the request is given up after these failures.
 	last *message.Failure
-	// wait says whether the next try waits for an exit despite these failures.
-	wait exits.Wait
-	// retry is the pause before the exits that have already failed get the request again, or 0 if
-	// they do not get it again. It is set after a failure to reach a site that has never worked.
-	retry time.Duration
 	// again says that the exits that have already failed get the request again at once if there is
 	// no other exit.
 	again bool
-	// stale says that the connection itself may be why a try has failed, so that the next try opens a
-	// new one.
-	stale bool
 	// deadline is when the time for the request's failing connections is used up.
 	deadline time.Time
 	// tunnelTestFor, unless it is nil, is the error with which a session's exit has failed. While
@@ -83,7 +73,7 @@ type failures struct {
 }
 
 func (s *State) forgetFailures() {
-	s.failures = failures{}
+	s.failures, s.wait = failures{}, exits.WaitForAny
 	s.tries.refund(failedTries | cutTries)
 }
 
@@ -110,13 +100,11 @@ type blockedTries struct {
 	// leftWorkingGroup says that the request has moved to a higher tier from a group of exits that
 	// the site does not refuse in general.
 	leftWorkingGroup bool
-	// wait says whether the next try waits for an exit.
-	wait exits.Wait
 }
 
 // NewState returns the state before the first try.
 func NewState(r Request) State {
-	s := State{Request: r, blocked: blockedTries{wait: exits.WaitForAny}}
+	s := State{Request: r, wait: exits.WaitForAny}
 	if r.Binding == Pinned {
 		s.phase = lastResort
 	}
@@ -144,24 +132,13 @@ func (s *State) nextTry() tryKind {
 // in the result.
 func (s *State) Need() exits.Need {
 	need := s.history.Need
-	need.Wait = exits.WaitForAny
+	need.Wait = s.wait
 	need.TunnelTest = s.testsTunnel()
 	need.Responded = s.blocked.responded
 	need.LastResort = s.phase == lastResort
 	need.Returns = s.history.link == linkReturning
 	if s.inspected() {
-		need.Wait = s.blocked.wait
 		need.Tiers.Extra = s.blocked.extra
-	}
-
-	if s.failures.last != nil {
-		need.Wait = min(need.Wait, s.failures.wait)
-	}
-	if s.outage.state == roundFailed {
-		need.Wait = exits.NoWait
-	}
-	if s.waitsAfterAll {
-		need.Wait = exits.WaitForAny
 	}
 	return need
 }
@@ -190,7 +167,7 @@ func (s *State) attempt(now time.Time) transport.Attempt {
 	}
 	return transport.Attempt{
 		ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout),
-		Reuse:          !f.stale && s.left(idleCloses) > 0,
+		Reuse:          s.left(staleConnections) > 0,
 		Spare:          first,
 		ExpectsRefusal: s.outage.hostIsForbidden,
 	}
