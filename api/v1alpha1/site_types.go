@@ -180,7 +180,8 @@ type ExpectedText struct {
 	// +kubebuilder:validation:XValidation:rule="''.matches(self) in [true, false]",message="must be a regular expression in RE2 syntax"
 	// +optional
 	Pattern string `json:"pattern,omitempty"`
-	// pathPrefix is how the path and query of those pages begin, as the client has sent them. Defaults to every page.
+	// pathPrefix is how the path and query of those pages begin, as the client has sent them. With it, JSON, plain text and empty
+	// responses are checked too. Defaults to every HTML page.
 	// +optional
 	PathPrefix PathPrefix `json:"pathPrefix,omitempty"`
 }

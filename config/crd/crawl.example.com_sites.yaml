@@ -101,8 +101,9 @@ spec:
                     or as a pattern.
                   properties:
                     pathPrefix:
-                      description: pathPrefix is how the path and query of those pages
-                        begin, as the client has sent them. Defaults to every page.
+                      description: |-
+                        pathPrefix is how the path and query of those pages begin, as the client has sent them. With it, JSON, plain text and empty
+                        responses are checked too. Defaults to every HTML page.
                       maxLength: 1024
                       type: string
                       x-kubernetes-validations:

@@ -3,7 +3,8 @@ package gatewayapi
 import "regexp"
 
 // Page describes a suspected block page that no rule recognizes, for a finding with the conclusion
-// UnknownPage. Its texts come from a site, so only the finding's principal and observers may see them.
+// UnknownPage. With RuleMatchesAll, it can have the title of a page without its expected text. Its texts
+// come from a site, so only the finding's principal and observers may see them.
 type Page struct {
 	Title    string `json:"title,omitzero"`
 	Redirect bool   `json:"redirect,omitzero"`

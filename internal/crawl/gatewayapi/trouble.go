@@ -131,7 +131,8 @@ const (
 	// that this includes a URL that had a different page before.
 	UnknownPage Conclusion = "unknown_page"
 	// RuleMatchesAll means that a rule of the Site has classified responses as blocked, and that no
-	// page has passed the rules since the Site was changed. Finding.Sign names the rule.
+	// page has passed the rules since the Site was changed, or that the site's pages have lost an
+	// expected text. Finding.Sign names the rule.
 	RuleMatchesAll Conclusion = "rule_matches_all"
 )
 

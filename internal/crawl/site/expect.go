@@ -3,7 +3,6 @@ package site
 import (
 	"bytes"
 	"hash/maphash"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -42,6 +41,11 @@ func (e ExpectedText) appliesTo(path string) bool {
 	return e.PathPrefix == "" || hasPathPrefix(path, e.PathPrefix)
 }
 
+// covers reports whether a response of that format at path must have e.
+func (e ExpectedText) covers(path string, format Format) bool {
+	return e.appliesTo(path) && (format == HTML || format != Unchecked && e.PathPrefix != "")
+}
+
 // TextsID identifies the set of texts that a Site expects in a page. It is valid only within one
 // process. It changes when the texts are edited, and is 0 if no text is expected.
 type TextsID uint64
@@ -72,15 +76,22 @@ func reserve(limit int) (release func()) {
 func (s Site) CheckExpected(
 	summary Summary, req *message.Request, response *message.Head, body func() message.Prefix,
 ) Summary {
-	id := s.textsFor(req.Path)
+	id := s.TextsFor(req.Path)
 	isDecided := summary.Outcome != Normal || summary.Rule != ""
-	if id == 0 || isDecided || !isWholePage(req, response) {
+	if id == 0 || isDecided {
+		return summary
+	}
+	format := FormatOf(req, response)
+	if !s.checks(req.Path, format) {
 		return summary
 	}
 
 	sent := body()
+	if format == Empty && len(sent.Content) > 0 {
+		return summary
+	}
 	for _, limit := range expectLimits {
-		missing, whole := s.firstMissing(req.Path, response, sent.Content, limit)
+		missing, whole := s.firstMissing(req.Path, format, response, sent.Content, limit)
 		switch {
 		case missing < 0:
 			summary.Has = id
@@ -100,7 +111,8 @@ func (s Site) CheckExpected(
 	return summary
 }
 
-func (s Site) textsFor(path string) (id TextsID) {
+// TextsFor identifies the texts that the Site expects at path.
+func (s Site) TextsFor(path string) (id TextsID) {
 	if s.Spec == nil {
 		return 0
 	}
@@ -113,19 +125,26 @@ func (s Site) textsFor(path string) (id TextsID) {
 	return id
 }
 
-func isWholePage(req *message.Request, response *message.Head) bool {
-	asksForPage := req.Method != http.MethodHead &&
-		req.Method != http.MethodOptions && !hasPathPrefix(req.Path, "/robots.txt")
-	succeeded := response.Status == http.StatusOK || response.Status == http.StatusAccepted
-	return asksForPage && succeeded && IsHTML(response)
+// Expects reports whether id identifies the texts that the Site expects at some path.
+func (s Site) Expects(id TextsID) bool {
+	return s.Spec != nil && slices.ContainsFunc(s.Spec.Expect, func(e ExpectedText) bool {
+		return s.TextsFor(e.PathPrefix) == id
+	})
+}
+
+// checks reports whether some expected text applies to a response of that format at path.
+func (s Site) checks(path string, format Format) bool {
+	return slices.ContainsFunc(s.Spec.Expect, func(e ExpectedText) bool { return e.covers(path, format) })
 }
 
 // firstMissing returns the index of the first expected text that is missing from the first limit
 // bytes of a page, or -1. whole says that those bytes are the complete decoded content of sent.
-func (s Site) firstMissing(path string, response *message.Head, sent []byte, limit int) (position int, whole bool) {
+func (s Site) firstMissing(
+	path string, format Format, response *message.Head, sent []byte, limit int,
+) (position int, whole bool) {
 	defer reserve(limit)()
 	content, whole := decodeWhole(response, sent, limit)
-	isMissing := func(e ExpectedText) bool { return e.appliesTo(path) && s.isMissing(e, content, whole) }
+	isMissing := func(e ExpectedText) bool { return e.covers(path, format) && s.isMissing(e, content, whole) }
 	return slices.IndexFunc(s.Spec.Expect, isMissing), whole
 }
 

@@ -108,3 +108,43 @@ func FuzzExpect(f *testing.F) {
 		}
 	})
 }
+
+func TestExpect_JudgesDataOnlyBelowAPath(t *testing.T) {
+	const jsonType, lacks = "Content-Type: application/json", "expect 'price'"
+	withBody := func(status int, fields ...string) *message.Head {
+		h := head(status, fields...)
+		h.Length = message.Chunked
+		return h
+	}
+	for _, c := range []struct {
+		request    string
+		response   *message.Head
+		body, want string
+	}{
+		{"GET /book/1", withBody(200, jsonType), `{"price":1}`, "has"},
+		{"GET /book/1", withBody(200, jsonType), `{}`, lacks},
+		{"POST /book/1", withBody(200, "Content-Type: application/vnd.api+json; charset=utf-8"), `{}`, lacks},
+		{"GET /book/1", withBody(200, "Content-Type: text/plain"), "no", lacks},
+		{"GET /book/1", withBody(200), "", lacks},
+		{"GET /book/1", head(204), "", lacks},
+		{"GET /other", withBody(200, jsonType), `{}`, ""},
+		{"GET /other", head(204), "", ""},
+		{"OPTIONS /book/1", head(204), "", ""},
+		{"GET /book/1", withBody(200), "untyped", ""},
+		{"GET /book/1", withBody(200, "Content-Type: text/event-stream"), "data: 1", ""},
+		{"GET /book/1", withBody(200, "Content-Type: application/x-ndjson"), "{}", ""},
+		{"GET /book/1", withBody(200, "Content-Type: application/pdf"), "%PDF", ""},
+		{"GET /book/1", withBody(404, jsonType), `{}`, ""},
+	} {
+		if got := checkExpected(c.request, c.response, []byte(c.body), true); got != c.want {
+			t.Errorf("%s, %d %v %q: got %q, want %q", c.request, c.response.Status, c.response.Fields, c.body, got, c.want)
+		}
+	}
+
+	for purpose, want := range map[string]Format{"document": JSON, "empty": JSON, "manifest": Unchecked} {
+		req := &message.Request{Head: *head(0, "Sec-Fetch-Dest: "+purpose), Path: "/book/1"}
+		if got := FormatOf(req, withBody(200, jsonType)); got != want {
+			t.Errorf("a browser's request for %s: got the format %d, want %d", purpose, got, want)
+		}
+	}
+}

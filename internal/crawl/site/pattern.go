@@ -3,6 +3,7 @@ package site
 import (
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"sync"
 )
 
@@ -14,13 +15,15 @@ const maxSearchSteps = 256 << 20
 
 // pattern is a compiled regular expression. The zero value can search nothing.
 type pattern struct {
-	expression *regexp.Regexp
+	// alternatives are searched one by one. Package regexp then finds each by its literal beginning,
+	// which is a hundred times faster than a search for all of them together.
+	alternatives []*regexp.Regexp
 	// reach is the most bytes that are searched.
 	reach int
 }
 
 // compilePattern returns the zero value for an invalid expression, which no API server admits.
-func compilePattern(expression string) pattern {
+func compilePattern(expression string) (p pattern) {
 	parsed, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
 		return pattern{}
@@ -29,13 +32,27 @@ func compilePattern(expression string) pattern {
 	if err != nil {
 		return pattern{}
 	}
-	return pattern{expression: regexp.MustCompile(expression), reach: maxSearchSteps / len(program.Inst)}
+
+	alternatives := []*syntax.Regexp{parsed}
+	if parsed.Op == syntax.OpAlternate {
+		alternatives = parsed.Sub
+	}
+	for _, alternative := range alternatives {
+		compiled, err := regexp.Compile(alternative.String())
+		if err != nil {
+			return pattern{}
+		}
+		p.alternatives = append(p.alternatives, compiled)
+	}
+	p.reach = maxSearchSteps / len(program.Inst)
+	return p
 }
 
 // isMissingFrom reports whether p matches nowhere in content. It is false for a content that is too
 // large to search.
 func (p pattern) isMissingFrom(content []byte) bool {
-	return p.expression != nil && len(content) <= p.reach && !p.expression.Match(content)
+	matches := func(alternative *regexp.Regexp) bool { return alternative.Match(content) }
+	return p.reach > 0 && len(content) <= p.reach && !slices.ContainsFunc(p.alternatives, matches)
 }
 
 // patterns compiles the patterns of one Site when they are first needed. It is safe for concurrent

@@ -2,6 +2,7 @@ package site
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -54,13 +55,26 @@ func TestExpect_TheNameQuotesTheTextInOneShortLine(t *testing.T) {
 	}
 }
 
+func FuzzPattern(f *testing.F) {
+	for _, expression := range []string{`a|^b$`, `(?i)A|B`, `(?m)^b|x$`, `ab|ac|\bb`, `(?s)a.b|`} {
+		f.Add(expression, "c\nb")
+	}
+	f.Fuzz(func(t *testing.T, expression, content string) {
+		whole, err := regexp.Compile(expression)
+		p := compilePattern(expression)
+		if err == nil && len(content) <= p.reach && p.isMissingFrom([]byte(content)) == whole.MatchString(content) {
+			t.Errorf("the alternatives of %q disagree with the whole about %q", expression, content)
+		}
+	})
+}
+
 // BenchmarkExpect searches a page of 100 KiB that has the price at its end.
 func BenchmarkExpect(b *testing.B) {
 	const row = `<li class="row"><a href="/item/123">A product with a long name</a></li>`
 	body := []byte(strings.Repeat(row, 100<<10/len(row)) + `<b class="price">12</b>`)
 	for name, e := range map[string]ExpectedText{
 		"text":             {Text: `class="price"`},
-		"literal start":    {Pattern: `class="price">\d`},
+		"no literal start": {Pattern: `(?i)class="price">\d`},
 		"two alternatives": {Pattern: `class="price">\d|Sold out`},
 	} {
 		check := checkerOf(e)

@@ -71,6 +71,8 @@ func TestRecordedResponses(t *testing.T) {
 		switch {
 		case r.Label == "ok" && got.Outcome != Normal:
 			t.Errorf("the ordinary response %s has the sign %s", r.ID, got.Name)
+		case r.Label == "ok" && got.QuotaEnds > 0:
+			t.Logf("the ordinary response %s pauses its exit for %v", r.ID, got.QuotaEnds)
 		case r.Label == "block" && got.Outcome == Normal && r.ID != outdated && !slices.Contains(singleSites, r.Kind):
 			t.Errorf("the block %s of %s is not noticed", r.ID, r.Kind)
 		}

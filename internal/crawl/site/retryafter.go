@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,12 +40,20 @@ func RetryAfter(response *message.Head, now time.Time) (time.Duration, bool) {
 
 // quotaUsedUp reports whether the response says that no request remains of some quota.
 func quotaUsedUp(response *message.Head) bool {
+	if !slices.ContainsFunc(response.Fields, mayShowUsedUpQuota) {
+		return false
+	}
 	for q := range quotas(response) {
 		if q.usedUp() {
 			return true
 		}
 	}
 	return false
+}
+
+// mayShowUsedUpQuota spares most responses the search for each spelling of the fields.
+func mayShowUsedUpQuota(f message.Field) bool {
+	return strings.HasPrefix(f.Value, "0") && len(f.Name) >= len("RateLimit-Remaining") || f.Is("RateLimit")
 }
 
 // quota is what a response's header says about one of the site's request quotas. A value that the

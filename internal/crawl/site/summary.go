@@ -32,6 +32,41 @@ type Summary struct {
 	// Unmirrored says that the site saw the gateway's own TLS handshake, and not a copy of the
 	// client's. Summarize cannot know that, and does not set it.
 	Unmirrored bool
+	// QuotaEnds is the time until the reset of a quota that a successful response reports as used up.
+	// It is 0 for any other response.
+	QuotaEnds time.Duration
+	// Doubt, unless it is nil, says that a response with the outcome Normal is probably no page. That
+	// is no evidence against its exit. Summarize does not set it.
+	Doubt Doubt
+	// IsWorthRetry says that another exit should be tried because of the Doubt.
+	IsWorthRetry bool
+}
+
+// Doubt is a reason to distrust a kind of response, which learns from the retries that it causes.
+type Doubt interface {
+	// Settle takes the last response to a request that has got a doubted response. It reports whether
+	// that is the real page. wasRetried says that the request has had more than one response.
+	Settle(last Summary, wasRetried bool) (isResolved bool)
+}
+
+// UsedUpQuota is the sign of a response with Summary.QuotaEnds. An API can send the same fields with
+// its last good response and with an error, so the client gets the response, and only later requests wait.
+var UsedUpQuota = Sign{Outcome: Limited, Name: "used-up quota", Temporary: true, HasRetryAfter: true, Quota: true}
+
+// AsLimit returns the summary of a response that is known to be no page, as a rate limit. It reports
+// false unless the response says how long to wait, as MediaWiki does with the status 200 while its
+// replicas lag (https://www.mediawiki.org/wiki/Manual:Maxlag_parameter).
+func AsLimit(response *message.Head, now time.Time) (_ Summary, statesWait bool) {
+	wait := plausibleEnd(response, now)
+	if wait == 0 {
+		return Summary{}, false
+	}
+
+	c, sign := ofStatus(Limited, response.Status)
+	c.Rule += " with a stated wait"
+	sign.Temporary, sign.HasRetryAfter, sign.NeedsGET = true, true, true
+	sign.Quota = quotaUsedUp(response)
+	return Summary{Classification: c, Sign: sign, RetryAfter: wait}, true
 }
 
 // Sign describes how one try of a request ended, such as with a certain status, challenge or
@@ -136,6 +171,10 @@ func (s Site) Summarize(path string, response *message.Response, now time.Time) 
 		summary.Grade = gradeOf(response.Status)
 		summary.Static = Static(path, &response.Head)
 		summary.Large = response.Length < 0 || response.Length > largePage
+		// A cache repeats the fields that were meant for another client.
+		if summary.Grade == Served && summary.Rule == "" && quotaUsedUp(&response.Head) && !FromCache(&response.Head) {
+			summary.QuotaEnds = plausibleEnd(&response.Head, now)
+		}
 	case Limited, Refused, Failed:
 		if !summary.Final {
 			summary.RetryAfter = plausibleEnd(&response.Head, now)

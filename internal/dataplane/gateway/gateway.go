@@ -281,6 +281,7 @@ func New(o Options) *Gateway {
 	g.sender = send.New(sites, g.history, o.Clock)
 	g.controls = control.NewSender(control.Options{
 		Sender: g.sender, Usage: g.usage, Allows: robotsFiles.Allows,
+		Review:  func(r control.Response) site.Summary { return g.pages.Review(r) },
 		Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
 	})
 	g.admission = newAdmission(o, g.exits, g.memory.Connections)

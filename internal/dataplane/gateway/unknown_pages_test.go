@@ -103,11 +103,13 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 
 			g := w.startInspector()
 			crawler := g.crawlerWithCookie(c.cookie)
-			requests, blocks := 0, 0
+			requests, retries, blocks := 0, 0, 0
 			eventually.True(t, "the warning", func() bool {
 				for range 5 {
 					requests++
-					if !strings.Contains(crawler.get(numbered(requests)).body, "real product") {
+					page := crawler.get(numbered(requests))
+					retries += int(page.Header.Get("X-Egress-Tries")[0] - '1')
+					if !strings.Contains(page.body, "real product") {
 						blocks++
 					}
 				}
@@ -120,7 +122,7 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 			w.want("cooldowns", w.cooldowns(), "")
 			team, _ := w.login(teamToken)
 			w.want("what another principal sees", w.findingOf(team, "unknown_page").Target, "")
-			if checks := w.markedVisits() - requests; checks > requests/20 {
+			if checks := w.markedVisits() - requests - retries; checks > requests/20 {
 				t.Errorf("%d checks for %d requests", checks, requests)
 			}
 

@@ -27,8 +27,12 @@ func Warnings(findings []client.SiteFinding) (warnings []Warning) {
 func (w Warning) Behaviour() string {
 	responses := counted(w.Responses, "response", "responses") + " in the last " + span(w.Seconds)
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) && site.IsExpectation(w.Sign) {
-		return "has served no page with its expected text, and the likely cause is " +
-			w.Sign + " of its Site, which has rejected all " + responses
+		var example string
+		if w.Title != "" {
+			example = fmt.Sprintf(", such as the page with the title %q", site.CleanTitle(w.Title))
+		}
+		return "serves no page with its expected text, and the likely cause is " +
+			w.Sign + " of its Site, which has rejected " + responses + example
 	}
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) {
 		return "has served no page, and the likely cause is " + w.Sign +

@@ -221,7 +221,7 @@ func addRejection(row *gatewayapi.Usage, sign string) {
 }
 
 func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bool) {
-	if s.Outcome != site.Normal {
+	if s.Outcome != site.Normal || s.Result == site.Banned {
 		addRejection(row, s.Name)
 	}
 	if s.Outcome == site.Refused && s.Unmirrored {

@@ -88,6 +88,8 @@ type Availability struct {
 	// OnlyFor, unless it is empty, is the only principal that the exit is held back for. Another
 	// gateway has paused it.
 	OnlyFor string
+	// WrongPages says which requests should use the exit only if no other can.
+	WrongPages WrongPages
 }
 
 // For returns the availability as it applies to a principal.
@@ -117,6 +119,7 @@ func (s *Site) Availability(e Exit, now time.Time) Availability {
 		Unusable:     !x.served && x.phase == paused && g.hasWorked(),
 		OnlyRejected: !x.served && x.phase != untried,
 		Untried:      x.phase == untried,
+		WrongPages:   s.wrongPagesOf(x),
 		Rests:        x.rejectionRun.rest.ends.After(now) && moment{s, now}.mayRest(x, x.rejectionRun.sign),
 	}
 	a.HasRested = a.Rests && now.Sub(x.rejectionRun.last) >= restIfNeeded

@@ -26,7 +26,7 @@ func (o *observation) controlled(c *ControlResult) {
 	case c.Exit.ID != check.Exit.ID:
 		check.step.Elsewhere = false
 		if c.Normal() {
-			o.accept(x, exitEvent{kind: requestServed, sent: c.Sent, now: o.now}, check.Origin, c.Static)
+			o.accept(x, exitEvent{kind: requestServed, sent: c.Sent, now: o.now, has: c.Has}, check.Origin, c.Static)
 		}
 	case check.question == isPageUsable, check.question == isFrontPageUsable:
 		o.precautionEnded(check, c)
@@ -95,6 +95,10 @@ const shortestGuestPause = 10 * time.Second
 func (o *observation) answered(x *exit, check *Check, c *ControlResult) {
 	if x.episode == nil {
 		x.episode = &episode{exit: x, began: x.rejectionRun.since}
+	}
+
+	if c.QuotaEnds > 0 && check.sign(x) == site.UsedUpQuota { // The quota is the exit's, and not only a login's.
+		c.Summary = site.Summary{Sign: site.UsedUpQuota, RetryAfter: c.QuotaEnds}
 	}
 
 	o.traceControl(check, c)

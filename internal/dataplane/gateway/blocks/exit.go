@@ -73,6 +73,8 @@ type exitState struct {
 	check *Check
 	// episode has the evidence about the exit's current run of rejections, or is nil.
 	episode *episode
+	// ownRests is nil unless the exit has got a doubted page.
+	ownRests *ownRests
 }
 
 // hasMovedFrom reports whether x is in another phase, pause or rejection run than before. The
@@ -98,6 +100,8 @@ type exitEvent struct {
 	now  time.Time
 	// action is the result of rules.Plan. It is set for requestRejected.
 	action rules.Action
+	// has identifies the expected texts that the page has. It is set for requestServed.
+	has site.TextsID
 	// check is the series of control requests through the exit. It is set for urlWorksElsewhere,
 	// and for confirmed if the series began because a request got no response.
 	check *Check
@@ -216,7 +220,12 @@ func (x *exitState) next(e exitEvent, f exitFacts) transition {
 }
 
 // afterServed ignores the response to a request that was sent before the rejection or during the pause.
+// It also ignores a page without the texts that the exit has lacked, which may be the same block page.
 func (t *transition) afterServed(e exitEvent) {
+	if lacked := t.rejectionRun.sign.Lacks; lacked != 0 && lacked != e.has {
+		return
+	}
+
 	switch t.phase {
 	case confirming:
 		return

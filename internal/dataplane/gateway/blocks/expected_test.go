@@ -59,3 +59,20 @@ func TestAMistypedExpectedTextPausesNoExit(t *testing.T) {
 	}
 	s.wantAccess(exitA, blocks.Open)
 }
+
+func TestOnlyAPageWithTheTextClearsAnExitThatHasLackedIt(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA)
+	lacks := func() site.TextsID {
+		id, _ := s.standing(exitA).WrongPages.Lacks()
+		return id
+	}
+
+	s.meet(withoutPrice, exitA)
+	s.get(exitA, "/list")
+	afterListing := lacks()
+	s.meet(withPrice, exitA)
+	if afterListing != withoutPrice.Lacks || lacks() != 0 {
+		t.Errorf("the exit lacks %d after a listing, and %d after a page with the text", afterListing, lacks())
+	}
+}

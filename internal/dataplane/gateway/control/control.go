@@ -31,13 +31,15 @@ import (
 // vendor has already sent and billed that much, and reading it keeps the connection usable.
 const maxDrained = 256 << 10
 
-// Options configure a Sender. All are required.
+// Options configure a Sender. All but Review are required.
 type Options struct {
 	Sender *send.Sender
 	Usage  *accounting.Usage
 	// Allows reports whether robots.txt allows a request through an exit of that namespace. It must
 	// not block.
 	Allows func(namespace string, req *message.Request) bool
+	// Review has the last word on a response that no rule has matched.
+	Review func(Response) site.Summary
 	// Timeout bounds the wait for the response, unless the site is known to be slow. Connecting may
 	// take two thirds of this time.
 	Timeout time.Duration
@@ -171,6 +173,7 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request, log *reque
 
 	s.awaitBody(c, resp)
 	summary := Summarize(t, attempt, req, resp, s.o.Clock.Now())
+	reviewed := Response{Response: resp, Try: t, Request: req, IsControl: true, ByRules: summary, Checked: summary}
 	if c.Had != 0 {
 		checked := t.Site().CheckExpected(summary, req, &resp.Head, func() message.Prefix {
 			return resp.Peek(maxDrained)
@@ -178,9 +181,10 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request, log *reque
 		if checked.Lacks == 0 || checked.Lacks == c.Had {
 			// The result counts only if the page lacks no expected text, or exactly the texts that it
 			// had before. Otherwise the Site was edited, and the page may never have had the new text.
-			summary = checked
+			reviewed.Checked = checked
 		}
 	}
+	summary = s.Review(reviewed)
 
 	s.o.Usage.AddControl(t.UsageKey(), summary, true)
 	log.Add(reasonOf(c), t.Proxy().Name, requestlog.EndingOf(&summary, resp.Status))

@@ -15,7 +15,7 @@ type proxyTest func(*inventory.Proxy) bool
 // isSecondChoice reports whether the request should use p only if no other proxy of its tier is
 // eligible.
 func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
-	return c.isDistrusted(p) || c.isRisky(c.standing(anyExitOf(p))) || isPausedByVendor(c, p)
+	return c.isDistrusted(p) || c.isRiskyFor(forTry, c.standing(anyExitOf(p))) || isPausedByVendor(c, p)
 }
 
 // isRiskyFor reports, like isRisky, whether the site will probably reject an exit, but is less
@@ -29,7 +29,7 @@ func (c *candidates) isRiskyFor(use searchUse, standing blocks.Availability) boo
 	}
 
 	isWorthATry := use != forTry && standing.Untried && len(c.need.Rejections) < site.DefaultMaxTries-1
-	return c.isRisky(standing) && !isWorthATry
+	return c.isRisky(standing) && !isWorthATry || c.mayGetWrongPage(standing.WrongPages, use)
 }
 
 // isDistrusted reports whether p has forged a certificate, or has been slow or has failed for this

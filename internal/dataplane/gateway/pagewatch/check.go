@@ -33,6 +33,8 @@ type check struct {
 	filters pipeline.Filters
 	// earlier is the sample whose page the check requests. It is an element of samples.
 	earlier *sample
+	// replaced is the group of earlier.
+	replaced *group
 	// samples has the sample pages from the host's groups of responses other than the suspected group.
 	samples []*sample
 	// everywhere says that the crawl has lately got nothing but the suspected block page.
@@ -40,6 +42,8 @@ type check struct {
 	// repeats is the unknown block page for which this check repeats an earlier check. It is nil
 	// for a first check.
 	repeats *unknownPage
+	// second is the copy of the suspected page that the check has got.
+	second *page
 	// sent counts the requests that the check has sent so far.
 	sent int
 	// log lists those requests in the record of the request that has caused the check.
@@ -89,6 +93,7 @@ func (s *Stage) run(c *check) *gatewayapi.Page {
 	if status != c.group.status || second.text != c.page.text {
 		return nil
 	}
+	c.second = second
 	if pageOf(&c.earlier.response, c.earlier.body).text == c.page.text {
 		// The sample page already had the suspected text when it was first served, and only its
 		// size was different.
@@ -199,4 +204,8 @@ func (s *Stage) finish(c *check, found *gatewayapi.Page) {
 		recovery:  newRecovery(c),
 	}
 	s.flagged[h.key] = true
+
+	if h.blockRule = s.newBlockRule(c, found.RuleText); h.blockRule != nil {
+		s.hasBlockRules.Store(true)
+	}
 }

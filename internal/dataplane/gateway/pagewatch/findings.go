@@ -81,7 +81,7 @@ func (s *Stage) countBlocked(req *pipeline.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	h := s.hostLocked(req)
+	h := s.hostOfLocked(req)
 	if h.rule.name != name {
 		h.rule = ruleMatches{name: name, since: h.seen, refuted: h.rule.refuted, found: h.rule.found}
 		if site.IsExpectation(name) {
@@ -100,7 +100,8 @@ func (s *Stage) countBlocked(req *pipeline.Request) {
 func (h *host) setSpec(spec *site.Spec) {
 	if h.spec != spec && !reflect.DeepEqual(h.spec, spec) {
 		h.rule = ruleMatches{}
-		h.unknown = nil
+		h.unknown, h.blockRule = nil, nil
+		h.texts, h.lackingTitle = nil, ""
 	}
 	h.spec = spec
 }
@@ -140,7 +141,13 @@ func (s *Stage) findingLocked(k key, now time.Time) (f gatewayapi.Finding, found
 	}
 
 	f = gatewayapi.Finding{Namespace: k.namespace, Host: k.host, Principal: k.principal}
-	switch {
+	switch lost := h.lostTexts(); {
+	case lost != nil:
+		f.Conclusion = gatewayapi.RuleMatchesAll
+		f.Sign = lost.rule
+		f.For = gatewayapi.MillisOf(now.Sub(lost.since))
+		f.Responses = lost.responses
+		f.Page.Title = h.lackingTitle
 	case h.unknown != nil:
 		f.Conclusion = gatewayapi.UnknownPage
 		f.Sign = strconv.Itoa(h.unknown.status)
@@ -152,6 +159,21 @@ func (s *Stage) findingLocked(k key, now time.Time) (f gatewayapi.Finding, found
 		f.Sign = h.rule.name
 		f.For = gatewayapi.MillisOf(now.Sub(h.rule.since))
 		f.Responses = h.rule.responses
+		if h.rule.texts != 0 {
+			f.Page.Title = h.lackingTitle
+		}
 	}
 	return f, f.Conclusion != ""
+}
+
+// lostTexts returns the longest absence of texts that the host's pages seem to have lost, or nil. A short
+// one is left out, because it can be a few sold-out items in a row.
+func (h *host) lostTexts() (longest *absence) {
+	least := manyURLs
+	for _, t := range h.texts {
+		if t.absence.responses >= least && t.areOutdated() {
+			longest, least = &t.absence, t.absence.responses
+		}
+	}
+	return longest
 }

@@ -51,6 +51,12 @@ type host struct {
 	spec    *site.Spec
 	rule    ruleMatches
 	unknown *unknownPage
+	// blockRule selects the copies of the last unknown block page that was found. It can be nil.
+	blockRule *blockRule
+	// texts has the record of each set of texts that spec expects.
+	texts map[site.TextsID]*texts
+	// lackingTitle is the title of the last page that has lacked an expected text.
+	lackingTitle string
 
 	// groups has the host's groups of responses, with the group of the latest response first.
 	groups []*group

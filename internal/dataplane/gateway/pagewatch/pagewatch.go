@@ -1,5 +1,5 @@
-// Package pagewatch warns when the rules misjudge a site's pages. It changes no response, and bans
-// nothing. It has two findings:
+// Package pagewatch finds out when the rules misjudge a site's pages. It bans nothing. It has two
+// findings:
 //
 //   - A block page that no rule knows. Each response has a shape, such as its status and size,
 //     which is known without reading the body (shape.go). A host's responses are grouped by their
@@ -7,7 +7,12 @@
 //     URLs have the same text, a check fetches an earlier page of another shape through the same
 //     exit (check.go). If that has the text too, the URL is not the cause. The check is repeated
 //     once the host serves other pages again (recovery.go).
-//   - A rule of the user's that matches every response (findings.go).
+//   - A rule of the user's that matches every response (findings.go), or an expected text that the
+//     site's pages have lost (absence.go).
+//
+// It also reviews each response before package retry acts on it (review.go). A review can doubt a copy
+// of such a block page (block_rule.go), and can turn the lack of an expected text from evidence
+// against the exit into a mere doubt (texts.go).
 //
 // Each principal has its own records, so no principal learns anything about another's pages.
 package pagewatch
@@ -17,6 +22,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -63,6 +69,8 @@ type Stage struct {
 	life   context.Context //nolint:containedctx // checks outlive the requests that cause them
 	end    context.CancelFunc
 	checks sync.WaitGroup
+	// hasBlockRules says that some host may have a blockRule.
+	hasBlockRules atomic.Bool
 
 	// mu guards the fields below, and also the contents of each host and of its groups.
 	mu      sync.Mutex
@@ -138,7 +146,7 @@ func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *gr
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	h := s.hostLocked(req)
+	h := s.hostOfLocked(req)
 	if !h.rule.refuted && resp.Status/100 == 2 {
 		// A static file or a redirect does not refute a rule for pages, which would not match it
 		// however wrong the rule is.
@@ -156,15 +164,19 @@ func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *gr
 	return h, g, h.needsOf(g)
 }
 
-func (s *Stage) hostLocked(req *pipeline.Request) *host {
+func (s *Stage) hostOfLocked(req *pipeline.Request) *host {
 	k := key{req.From.Principal, req.LastTry.Proxy().Namespace, req.SiteHost}
+	return s.hostLocked(k, req.LastTry.Site().Spec, req.Record.Arrived)
+}
+
+func (s *Stage) hostLocked(k key, spec *site.Spec, seen time.Time) *host {
 	h := s.hosts.Get(k)
 	if h == nil {
 		h = &host{key: key{strings.Clone(k.principal), k.namespace, strings.Clone(k.host)}}
 	}
-	h.seen = req.Record.Arrived
-	h.setSpec(req.LastTry.Site().Spec)
-	s.hosts.Put(h.principal, h.key, h, 1+len(h.groups))
+	h.seen = seen
+	h.setSpec(spec)
+	s.hosts.Put(h.principal, h.key, h, 1+len(h.groups)+len(h.texts))
 	s.hosts.Trim(h.principal, maxGroups)
 	return h
 }
@@ -217,6 +229,7 @@ func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *chec
 	}
 
 	chosen.checks++
+	c.replaced = chosen
 	c.everywhere = h.run >= requestsPerCheck
 	h.checking = true
 	return c
@@ -228,11 +241,14 @@ func (s *Stage) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	hasBlockRules := false
 	for k, h := range s.hosts.All() {
 		if now.Sub(h.seen) > retention {
 			s.hosts.Delete(k)
 		}
+		hasBlockRules = hasBlockRules || h.blockRule != nil
 	}
+	s.hasBlockRules.Store(hasBlockRules)
 
 	for g := range s.samples.All() {
 		if now.Sub(g.sampled) > retention {

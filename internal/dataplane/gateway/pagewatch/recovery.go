@@ -164,6 +164,7 @@ func (s *Stage) Unban(orders []gatewayapi.Unban) {
 
 		if isMeant {
 			h.endUnknown()
+			h.blockRule = nil
 		}
 	}
 }

@@ -46,7 +46,11 @@ func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) 
 	case req.LastTry.Site().MaxTries() == 1: // A maxTries of 1 turns the gateway's own requests off.
 		return shape{}, false
 	}
+	return shapeOfResponse(resp, req.Received)
+}
 
+// shapeOfResponse is like shapeOf, for a response of which so many bytes have been received.
+func shapeOfResponse(resp *message.Head, received int64) (_ shape, isPage bool) {
 	if target := targetOf(resp); target != "" {
 		return shape{status: resp.Status, target: hash(target)}, true
 	}
@@ -57,10 +61,10 @@ func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) 
 	}
 
 	s := shape{status: resp.Status, size: large, isHTML: strings.Contains(kind.Value, "html")}
-	if size := max(resp.Length, req.Received); size <= smallPage {
+	if size := max(resp.Length, received); size <= smallPage {
 		s.size = int(size)
 	}
-	hasArrived := req.Received > 0 || resp.Length == 0 // A stream or a download is not a page.
+	hasArrived := received > 0 || resp.Length == 0 // A stream or a download is not a page.
 	return s, hasArrived && (s.isHTML || strings.Contains(kind.Value, "json"))
 }
 

@@ -102,6 +102,9 @@ func (s *State) applyRules(e *Event) Action {
 	case Opened, Normal:
 	}
 
+	if e.RetryAfter > 0 {
+		return afterUsedUpQuota(e)
+	}
 	if s.testsTunnel() {
 		// The tunnel test has shown that the site is up, so the session moves to another exit.
 		s.failures.tunnelTestFor = nil

@@ -16,6 +16,9 @@ func (s *State) afterRejection(e *Event) Action {
 		s.blocked.statedEnd = e.Now.Add(e.RetryAfter)
 	}
 
+	if e.IsDoubted {
+		return s.afterDoubtedPage(e)
+	}
 	if e.PerRequest {
 		return s.afterPaidRejection(e)
 	}
@@ -47,6 +50,14 @@ func (s *State) afterRejection(e *Event) Action {
 	if !s.phase.isLast() && isEvidence {
 		a.Suspect = s.suspicion(e, a.Step == AwaitVerdict)
 	}
+	return a
+}
+
+// afterUsedUpQuota gives the client a response which says that a quota is used up, and has it judged
+// like a 429 with that wait.
+func afterUsedUpQuota(e *Event) Action {
+	a := stop(stopNoRetryNeeded)
+	a.Suspect = &blocks.Rejection{Sign: site.UsedUpQuota, RetryAfter: e.RetryAfter, Guesses: 1}
 	return a
 }
 

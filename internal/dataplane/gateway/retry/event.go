@@ -65,8 +65,10 @@ type Event struct {
 	// failure is the proxy, or a host that has never worked.
 	NeedsProbe bool
 	// RetryAfter is how long the site has asked the client to wait. It is set for the kind
-	// Rejected.
+	// Rejected, and for Normal if the response says that a quota is used up.
 	RetryAfter time.Duration
+	// IsDoubted says that the response of the kind Rejected is only doubted (site.Doubt), and has no Sign.
+	IsDoubted bool
 	// MayBeErrorPage says that the response may be the proxy's own error page. It is set for the
 	// kind Rejected.
 	MayBeErrorPage bool

@@ -62,6 +62,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 
 		if next.Step.endsRequest() {
 			r.endLateTries(event.Kind)
+			r.settleDoubt()
 		}
 
 		if next.Step == Relay {

@@ -105,12 +105,22 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 		// a 404 for robots.txt is no failure, because many sites have none
 		r.req.Record.Ending.Result = gatewayapi.Failed
 	}
-	if isNormal || summary.Outcome == site.Unwelcome {
+	r.noteDoubt()
+	switch {
+	case summary.IsWorthRetry:
+	case summary.QuotaEnds > 0 && !exits.FeeOf(r.current).Applies():
+		return Event{Kind: Normal, RetryAfter: summary.QuotaEnds}
+	case isNormal, summary.Outcome == site.Unwelcome:
 		return Event{Kind: Normal}
 	}
 
 	event := r.event(ctx, Rejected)
 	event.Findings = found
+	if summary.IsWorthRetry {
+		event.IsDoubted = true
+		return event
+	}
+
 	event.Sign = summary.Sign
 	event.RetryAfter = summary.RetryAfter
 	event.MayBeErrorPage = mayBeDeadLink

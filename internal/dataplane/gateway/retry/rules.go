@@ -50,6 +50,9 @@ const (
 	// The URL looks signed for an address, so it is tried through the exit that last served the
 	// client's connection.
 	retrySignedLink Rule = "Retry/link-may-be-signed"
+	// The response is an unknown block page, or lacks an expected text for which no exit is blamed. The
+	// try counts, and another exit of the same tier is tried.
+	retryDoubtedPage Rule = "Retry/doubted-page"
 	// The proxy has a price per request, so the request is repeated without a control request.
 	retryPaidRejection Rule = "Retry/paid-try-was-rejected"
 )
@@ -169,6 +172,9 @@ const (
 	stopPinned Rule = "Stop/pinned"
 	// The session is strict, so it cannot leave an exit that is refused or broken.
 	stopStrictSession Rule = "Stop/strict-session"
+	// The response is an unknown block page, or lacks an expected text for which no exit is blamed. That
+	// moves no session or login.
+	stopDoubtKeepsExit Rule = "Stop/doubted-page-keeps-exit"
 )
 
 // The request has no tries left.

@@ -23,6 +23,7 @@ type State struct {
 	brief       briefEffort
 	sessionTier sessionTier
 	outage      proxyOutage
+	doubted     doubtedPages
 	// firstErrorPage is when the first of the errorPages arrived.
 	firstErrorPage time.Time
 	// unexplained is a copy of exits.Assessment.Unexplained.

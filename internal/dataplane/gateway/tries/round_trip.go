@@ -120,8 +120,11 @@ func (t *RoundTrip) run(ctx context.Context) {
 		// classification rules to see it.
 		t.summarize(now)
 	}
-	t.Summary = t.Exit.Site().CheckExpected(t.Summary, t.request, &t.Response.Head, func() message.Prefix {
+	checked := t.Exit.Site().CheckExpected(t.Summary, t.request, &t.Response.Head, func() message.Prefix {
 		return t.page(now)
+	})
+	t.Summary = o.Controls.Review(control.Response{
+		Response: t.Response, Try: t.Exit, Request: t.request, ByRules: t.Summary, Checked: checked,
 	})
 }
 
@@ -272,7 +275,7 @@ func (t *RoundTrip) stopLocked(why Stop) {
 	}
 }
 
-// isError reports whether the response is a rejection, or any other 4xx or 5xx.
+// isError reports whether the response is a rejection, is doubted, or is any other 4xx or 5xx.
 func (t *RoundTrip) isError() bool {
-	return t.Summary.Outcome != site.Normal || t.Status >= http.StatusBadRequest
+	return t.Summary.Outcome != site.Normal || t.Summary.IsWorthRetry || t.Status >= http.StatusBadRequest
 }

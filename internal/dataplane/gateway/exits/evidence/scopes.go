@@ -60,6 +60,8 @@ func (s Sites) RecordClass(sub *Subject, r *ClassResponse, now time.Time) (effec
 	switch {
 	case isNormal:
 		r.Static = r.Summary.Static || r.Summary.Grade != site.Served
+	case r.Summary.Lacks != 0: // A page of another section, which needs no such text, may be the same block page.
+		return effects
 	case blocks.MayBeLimit(r.Summary.Sign):
 		r.Sign = r.Summary.Sign
 		r.RetryAfter = r.Summary.RetryAfter

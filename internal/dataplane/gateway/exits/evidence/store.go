@@ -111,6 +111,7 @@ func (s *Store) Record(sub *Subject, event blocks.Event, now time.Time) Effects 
 func (s *Store) RecordServed(sub *Subject, served *blocks.Served, now time.Time) Effects {
 	served.Slowest = s.Performance.Slowest(sub)
 	known := s.open(sub, now)
+	known.ForgetEditedTexts(sub.ExitID, sub.Site)
 	return s.applyEffects(sub, known, known.ObserveServed(served, now), now)
 }
 
