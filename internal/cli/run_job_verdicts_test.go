@@ -200,6 +200,7 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	tests := withEitherGateway(r, jobCases())
 	maps.Copy(tests, withEitherGateway(r, redirectCases()))
 	maps.Copy(tests, withEitherGateway(r, ruinedCases()))
+	maps.Copy(tests, withEitherGateway(r, partCases()))
 	maps.Copy(tests, withEitherGateway(r, serviceCases()))
 	maps.Copy(tests, plainRunTests(r))
 	if !tier.All() { // Each further gateway takes long to start, and only logins reach the two kinds in different ways.

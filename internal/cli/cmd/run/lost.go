@@ -61,7 +61,8 @@ func (o *Options) describeLosses(
 
 func (o *Options) countLosses(lost *losses.Report) string {
 	line := output.Counted(int(lost.Count), "URL is", "URLs are") + " lost"
-	if lost.Unlisted > 0 { // Such a loss may be a connection, or one of several responses for a URL.
+	hasRanges := slices.ContainsFunc(lost.URLs, func(l losses.Loss) bool { return l.Range != "" })
+	if lost.Unlisted > 0 || hasRanges { // Such a loss may be a connection, or one of several responses for a URL.
 		line = "the run has " + output.Counted(int(lost.Count), "loss", "losses")
 	}
 	line += fmt.Sprintf(" (%.1f%%)", lost.Percent)
@@ -87,6 +88,9 @@ func nameFirstLosses(lost []losses.Loss) string {
 		why := loss.Error
 		if why == "" {
 			why = fmt.Sprint(loss.Cause, ", ", loss.Status)
+		}
+		if loss.Range != "" {
+			why = loss.Range + ": " + why
 		}
 		named = append(named, name+" ("+why+")")
 	}

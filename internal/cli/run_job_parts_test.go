@@ -1,0 +1,21 @@
+//go:build unix
+
+package cli
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+
+// partCases returns crawls whose losses are no whole pages.
+func partCases() map[string]jobCase {
+	return map[string]jobCase{
+		"a rejected POST": {
+			script: "curl -s -d a=1 'https://one-try.test/form?status=429'", counts: "0 1 0",
+			flags: "--max-lost 0", code: exit.TooManyLost,
+			says: "1 POST was lost to a rejection.* --repeat-posts, .* --session NAME",
+		},
+		"two lost ranges of a file": {
+			script: "for r in 0-9 20-29; do curl -s -r $r 'https://one-try.test/video?status=500'; done", counts: "0 2 0",
+			flags: "--max-lost 0", code: exit.TooManyLost,
+			says: `(?s)the run has 2 losses.*\(bytes=0-9: server_error, 500\)`,
+		},
+	}
+}
