@@ -105,3 +105,10 @@ func TestRetryAfter_MakesALimitOfAResponseThatIsNoPage(t *testing.T) {
 		})
 	}
 }
+
+func TestUsedUpQuota_IsReportedAsALimit(t *testing.T) {
+	w := newWeb(t, func(rw http.ResponseWriter, _ visit) { sendWithQuota(rw, 0) })
+	w.addExits("a")
+	w.startInspector().crawler("").get("/api/1")
+	eventually.True(t, "the finding", func() bool { return w.findingOf(w.client, "limits").Sign == "used-up quota" })
+}

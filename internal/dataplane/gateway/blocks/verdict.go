@@ -45,6 +45,10 @@ func (o *observation) decide(r *RejectedTry, ruling rules.Ruling, name string) {
 	ending := ask(o.moment, rules.LastTry, view, r.Subject())
 	allowance := ask(o.moment, rules.ExtraTries, view, r.Subject()).Then
 
+	if r.Sign == site.UsedUpQuota { // No request is rejected, so nothing else explains the pauses.
+		o.note(gatewayapi.Limits, r.Sign)
+	}
+
 	r.frequency = view.Frequency()
 	tries, strikes := r.countTries()
 	ruling.Final = ruling.Final || ending.Matched()
