@@ -109,6 +109,21 @@ func TestNights_AfterTheFirstHaveAQuarterOfItsRejections(t *testing.T) {
 	}
 }
 
+func TestNights_SlowPagesDoNotRaiseTheRememberedRate(t *testing.T) {
+	const limit = 40.0 / 60
+	for seed := range 3 {
+		s := nightOf(seed, bucket(limit, 3, status(429)))
+		s.members, s.clients, s.pageTime = 10, 16, time.Second
+		(&nights{t: t}).crawl(s)
+
+		sites := s.memory.Sites("", time.Time{})
+		if len(sites) != 1 || sites[0].RatePerExit > limit || sites[0].RatePerExit < 0.85*limit {
+			t.Errorf("got %+v, want a little less than %.3f", sites, limit)
+		}
+		t.Log(sites)
+	}
+}
+
 func TestNights_ForgetAfterAWeek(t *testing.T) {
 	n := nights{t: t}
 	n.crawl(nightOf(0, nginx(2, 5, 503)))

@@ -91,6 +91,7 @@ func (r *rates) count(m *exitMeter, sent time.Time) {
 
 	m.run.Add(sent, r.activeSince)
 	m.life.Add(sent, r.activeSince)
+	r.sustained.addPage(&m.lastRejection, sent)
 	m.recent.AddPage()
 	m.latest = sent
 }

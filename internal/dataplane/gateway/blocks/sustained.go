@@ -11,10 +11,13 @@ import (
 // from which the rejections count as those of a limit.
 const beyondChance = 3
 
-// lastRejection is when a working exit was last rejected, and how many pages it had got until then.
+// lastRejection is when the last rejected request through a working exit was sent, and how many earlier
+// requests through it have got their pages.
 type lastRejection struct {
 	at    time.Time
 	pages int
+	// endsInterval says that it has ended one of the gatewayapi.Intervals.
+	endsInterval bool
 }
 
 // sustained measures what a site accepts between its rejections, for gatewayapi.Limit.Sustained. It
@@ -28,18 +31,34 @@ type sustained struct {
 	longestRun int
 }
 
-// addRejection takes that of an exit with the meter m.
-func (r *rates) addRejection(m *exitMeter, now time.Time) {
+// addPage allows for a page that was on its way when a later request was rejected. Rejections are quicker
+// than pages, so the first interval would otherwise get a part of the burst.
+func (s *sustained) addPage(last *lastRejection, sent time.Time) {
+	if sent.After(last.at) {
+		return
+	}
+	last.pages++
+	if last.endsInterval {
+		s.unreported.Pages++
+	}
+}
+
+// addRejection takes that of a request through an exit with the meter m.
+func (r *rates) addRejection(m *exitMeter, sent time.Time) {
 	s := &r.sustained
 	s.rejections++
 	s.longestRun = max(s.longestRun, r.served-s.served)
 	s.served = r.served
 
 	previous := m.lastRejection
-	m.lastRejection = lastRejection{at: now, pages: m.life.Count}
+	if !sent.After(previous.at) {
+		return
+	}
+	m.lastRejection = lastRejection{at: sent, pages: m.life.Count}
 	if wasIdle := previous.at.Before(r.activeSince); !previous.at.IsZero() && !wasIdle {
+		m.lastRejection.endsInterval = true
 		s.unreported.Pages += max(m.life.Count-previous.pages, 0)
-		s.unreported.Time += gatewayapi.MillisOf(now.Sub(previous.at))
+		s.unreported.Time += gatewayapi.MillisOf(sent.Sub(previous.at))
 	}
 }
 

@@ -76,7 +76,7 @@ func (o *observation) move(x *exit, e exitEvent) exitEffect {
 
 	o.traceExit(x, e)
 	if before.phase == working && x.phase != untried {
-		o.site.rates.addRejection(&x.meter, o.now)
+		o.site.rates.addRejection(&x.meter, e.sent)
 	}
 	x.tested = time.Time{}
 	if x.phase != confirming { // Other gateways must leave the exit alone even while a control request tests it.
