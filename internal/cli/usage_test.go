@@ -209,7 +209,6 @@ func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
 func TestUsage_BadFlagsAreNamed(t *testing.T) {
 	serveUsage(t)
 	for args, want := range map[string]string{
-		"usage --by group --site a.b": "--site cannot be combined",
 		"usage --since week":          "--since must be an age",
 		"usage --since -1h":           "--since must be an age",
 		"usage --since 9999-01-01":    "--since is in the future",
@@ -238,4 +237,20 @@ func FuzzPastTime(f *testing.F) {
 			t.Errorf("the age %q is read as %v", text, got)
 		}
 	})
+}
+
+func TestUsage_ComparesTheVendorsOfOneSite(t *testing.T) {
+	archive := serveUsage(t)
+	add := func(site, group string, pages, blocked int64) {
+		archive.Add("a", site, group, usage.Figures{
+			Totals:      usage.Totals{Connections: pages + blocked, Results: usage.Results{OK: pages, Banned: blocked}},
+			TrafficCost: money.Amount(pages+blocked) * money.Unit / 100,
+		})
+	}
+	add("shop.example", "ns/source/acme", 100, 0)
+	add("shop.example", "ns/source/cheap", 10, 30)
+	add("news.example", "ns/source/cheap", 500, 0)
+
+	wantUsage(t, "--since 2020-01-02 --site shop.example --by group -o csv",
+		"ns/source/acme,100,100,0,0.0000,0,0,0,0,0,1,0,1,10,0,0,0,0 ns/source/cheap,40,10,30,0.7500,0,0,0,0,0,0.4,0,0.4,40,0,0,0,0", "")
 }

@@ -65,8 +65,7 @@ func (c *Client) UsageReport(ctx context.Context, by UsageBy, since, until time.
 	return c.SiteUsageReport(ctx, "", by, since, until)
 }
 
-// SiteUsageReport is UsageReport for one key of UsageBySite, or for all if site is empty. One site
-// has no report by group.
+// SiteUsageReport is UsageReport for one key of UsageBySite, or for all if site is empty.
 func (c *Client) SiteUsageReport(
 	ctx context.Context, site string, by UsageBy, since, until time.Time,
 ) (UsageReport, error) {

@@ -162,9 +162,6 @@ func (q *usageQuery) parseRange(params map[string]string) (failure *apiError) {
 	}
 
 	if host, given := params["site"]; given {
-		if q.by == usage.ByGroup {
-			return invalid("site cannot be combined with by=group")
-		}
 		if failure := target("site", host); failure != nil {
 			return failure
 		}

@@ -33,8 +33,10 @@ func TestUsageRange_ReturnsWhatGatewaysReport(t *testing.T) {
 	for query, want := range map[string]string{
 		"by=site": `{"usage":[{"key":"shop.example","connections":3,` + rest +
 			`,"latencyMillis":70,"cost":"0.125","trafficCost":"0.125","hourlyCost":"0"}],"count":1,`,
-		"by=day":   `{"usage":[{"key":"2030-01-02","connections":3,`,
-		"by=group": `{"key":"ns/pool/own","connections":1,`,
+		"by=day":                     `{"usage":[{"key":"2030-01-02","connections":3,`,
+		"by=group":                   `{"key":"ns/pool/own","connections":1,`,
+		"by=group&site=shop.example": `{"key":"ns/source/acme","connections":2,`,
+		"by=group&site=shop":         `{"usage":[],`,
 		"by=principal&since=2000-01-01T00:00:00Z": `{"key":"b","connections":2,`,
 		"since=2030-01-02T05:30:00%2B01:00":       `{"usage":[],"count":0,"since":"2030-01-02T04:00:00Z","until":"2030-01-02T05:04:05Z"}`,
 		"until=2030-01-02T03:00:00Z":              `{"usage":[],`,

@@ -39,7 +39,10 @@ const (
 	ByHour By = "hour"
 )
 
-// Archive keeps 35 days of usage and its cost, by principal and site and by principal and group.
+// byPair is the grouping of the stored series that have both a site and a group.
+const byPair By = "site-group"
+
+// Archive keeps 35 days of usage and its cost, for each principal by site, by group and by both.
 // Days without traffic do not count. It is a keeper.Content, and is safe for concurrent use.
 // The first call in each hour compresses the previous hour, which takes time in proportion to that
 // hour's number of series.

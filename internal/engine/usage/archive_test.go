@@ -100,7 +100,7 @@ func TestArchive_KeepsHoursForTwoDaysAndDaysFor35(t *testing.T) {
 	}
 
 	r.clock.Step(30 * time.Minute)
-	if len(r.stored) != 2*(34+48) {
+	if len(r.stored) != 3*(34+48) {
 		t.Errorf("the store has %d entries", len(r.stored))
 	}
 

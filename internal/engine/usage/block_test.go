@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"strings"
 	"bytes"
 	"compress/flate"
 	"encoding/json"
@@ -27,7 +28,8 @@ func inflated(block []byte) []byte {
 }
 
 func TestStoredFormat_MatchesTheReleasedOne(t *testing.T) {
-	const path = "testdata/stored-v1.json"
+	// The first releases have written no series with both a site and a group.
+	const path, pairsPath = "testdata/stored-v1.json", "testdata/stored-v1-pairs.json"
 	each := Figures{
 		Totals: Totals{
 			Connections: 1, BytesUp: 200, BytesDown: 3e10, Failures: 4, Bans: 5,
@@ -47,17 +49,21 @@ func TestStoredFormat_MatchesTheReleasedOne(t *testing.T) {
 	r.clock.Step(30 * time.Minute)
 	r.save(false)
 	if *update {
-		data, _ := json.MarshalIndent(r.stored, "", "  ")
-		if err := os.WriteFile(path, append(data, '\n'), 0o644); err != nil {
+		pairs := maps.Clone(r.stored)
+		maps.DeleteFunc(pairs, func(key string, _ []byte) bool { return !strings.Contains(key, string(byPair)) })
+		data, _ := json.MarshalIndent(pairs, "", "  ")
+		if err := os.WriteFile(pairsPath, append(data, '\n'), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	written := r.stored
 	r.stored = nil
-	data, err := os.ReadFile(path)
-	if err != nil || json.Unmarshal(data, &r.stored) != nil {
-		t.Fatalf("reading %s: %v", path, err)
+	for _, path := range []string{path, pairsPath} {
+		data, err := os.ReadFile(path)
+		if err != nil || json.Unmarshal(data, &r.stored) != nil {
+			t.Fatalf("reading %s: %v", path, err)
+		}
 	}
 
 	// The compressed bytes depend on the version of Go.
@@ -72,6 +78,9 @@ func TestStoredFormat_MatchesTheReleasedOne(t *testing.T) {
 	rented.HourlyCost = 13 * money.Unit
 	if diff := cmp.Diff(map[string]*Figures{"old.example": &each, "new.example": &rented},
 		r.report(Query{By: BySite}).Sums); diff != "" {
+		t.Error(diff)
+	}
+	if diff := cmp.Diff(map[string]*Figures{own: &rented}, r.report(Query{By: ByGroup, Site: "new.example"}).Sums); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -19,6 +19,8 @@ type hour struct {
 	start  time.Time
 	sites  sheet
 	groups sheet
+	// pairs has the keys of pairKey.
+	pairs sheet
 	// rent is the cost that each proxy group's hourly prices have accrued so far in this hour.
 	rent  map[string]money.Amount
 	tills map[string]money.Till
@@ -46,6 +48,9 @@ func (s *shares) add(group string, requests int64) {
 	(*s)[i].requests = plus((*s)[i].requests, requests)
 }
 
+// pairKey returns the key of a site's usage through one group. A site's name has no space.
+func pairKey(site, group string) string { return nameOrOther(site + " " + group) }
+
 func newHour(at time.Time) *hour {
 	return &hour{start: at.Truncate(time.Hour), rent: map[string]money.Amount{}, tills: map[string]money.Till{}}
 }
@@ -54,6 +59,7 @@ func (h *hour) end() time.Time { return h.start.Add(time.Hour) }
 
 func (h *hour) add(principal, site, group string, f *Figures) {
 	h.groups.add(principal, group, f)
+	h.pairs.add(principal, pairKey(site, group), f)
 	r := h.sites.add(principal, site, f)
 	if f.Connections <= 0 {
 		return
@@ -79,7 +85,7 @@ func (h *hour) settled() map[By][]line {
 	requests := h.requestsByGroup()
 	tills := map[string]money.Till{}
 	sites := make([]line, 0, h.sites.weight+len(h.sites.pages))
-	groups := h.groups.lines()
+	groups, pairs := h.groups.lines(), h.pairs.lines()
 
 	// The order of iteration decides which series gets the remainder (billionths of the currency
 	// unit) from dividing a cost, so it must not change from one call to the next.
@@ -94,6 +100,9 @@ func (h *hour) settled() map[By][]line {
 				tills[s.group] = till
 				l.HourlyCost = l.HourlyCost.Plus(cost)
 				paid[s.group] = paid[s.group].Plus(cost)
+				if cost > 0 {
+					pairs = append(pairs, line{principal, pairKey(site, s.group), Figures{HourlyCost: cost}})
+				}
 			}
 			sites = append(sites, l)
 		}
@@ -109,7 +118,7 @@ func (h *hour) settled() map[By][]line {
 			groups = append(groups, line{Idle, group, Figures{HourlyCost: rent}})
 		}
 	}
-	return map[By][]line{BySite: sites, ByGroup: groups}
+	return map[By][]line{BySite: sites, ByGroup: groups, byPair: pairs}
 }
 
 func (h *hour) requestsByGroup() map[string]int64 {

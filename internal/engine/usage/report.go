@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -18,8 +19,7 @@ type Query struct {
 	By By
 	// Principal selects the usage of one principal, or of all principals if it is empty.
 	Principal string
-	// Site selects the usage of one site, or of all sites if it is empty. It must be empty with
-	// ByGroup, because no series has both a site and a group.
+	// Site selects the usage of one site, or of all sites if it is empty.
 	Site string
 	// Since is the start of the time range, or zero for no lower bound.
 	Since time.Time
@@ -92,7 +92,15 @@ func (q *Query) selectLines(lines []line, start time.Time) []line {
 	if q.Principal != "" {
 		lines = slices.DeleteFunc(lines, func(l line) bool { return l.principal != q.Principal })
 	}
-	if q.Site != "" {
+	switch {
+	case q.Site == "":
+	case q.By == ByGroup:
+		prefix := q.Site + " "
+		lines = slices.DeleteFunc(lines, func(l line) bool { return !strings.HasPrefix(l.key, prefix) })
+		for i := range lines {
+			lines[i].key = lines[i].key[len(prefix):]
+		}
+	default:
 		lines = slices.DeleteFunc(lines, func(l line) bool { return l.key != q.Site })
 	}
 
@@ -120,7 +128,10 @@ func (a *Archive) selected(q Query) (selection, error) {
 	now := later(a.clock.Now(), a.current.start)
 	a.updateLocked(now)
 	by := ByGroup // the series by group and by site have the same totals, and groups are usually fewer
-	if q.By == BySite || q.Site != "" {
+	switch {
+	case q.Site != "" && q.By == ByGroup:
+		by = byPair
+	case q.Site != "", q.By == BySite:
 		by = BySite
 	}
 	if q.By == ByHour {

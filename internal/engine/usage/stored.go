@@ -44,7 +44,7 @@ func (p period) key() string {
 
 func parsePeriod(key string) (p period, ok bool) {
 	start, err := strconv.ParseInt(key[strings.LastIndexByte(key, '/')+1:], 10, 64)
-	for _, by := range []By{BySite, ByGroup} {
+	for _, by := range []By{BySite, ByGroup, byPair} {
 		for _, span := range []time.Duration{time.Hour, day} {
 			if p = (period{by, start, span}); err == nil && p.key() == key {
 				return p, true

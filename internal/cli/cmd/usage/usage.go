@@ -63,7 +63,7 @@ has the hours without requests, and (probes) the health probes. A row whose
 traffic had no price above 0 has an unknown cost. -o csv and -o json give exact
 amounts.`,
 		Example: `  epx usage --since 7d --by site --limit 5
-  epx usage --by hour --site shop.example
+  epx usage --by group --site shop.example
   epx usage --since 2030-01-01 --until 2030-02-01 --by principal -o csv`,
 		Args:        cmdline.NoArguments,
 		Annotations: map[string]string{factory.PrintsCSV: "true"},
@@ -117,9 +117,6 @@ func (o *Options) resolve(now time.Time) (q query, err error) {
 	}
 	if q.site, err = cmdline.CanonicalTarget(o.site); err != nil {
 		return q, exit.Usagef("--site must be a host name such as shop.example, or an address")
-	}
-	if q.site != "" && q.by == client.UsageByGroup {
-		return q, exit.Usagef("--site cannot be combined with --by group, because a site's usage is not kept by group")
 	}
 
 	q.limit = o.limit
@@ -179,5 +176,33 @@ func (o *Options) printBill(ctx context.Context, q query) error {
 	}
 
 	bill.noteGaps(o.Notes, q.since, q.until)
+	if err == nil && q.site != "" && q.by == client.UsageByGroup {
+		return o.noteUngrouped(ctx, c.Client, q, report)
+	}
 	return err
+}
+
+// noteUngrouped says if the site has had requests that its report by group lacks.
+func (o *Options) noteUngrouped(ctx context.Context, c *client.Client, q query, byGroup client.UsageReport) error {
+	// The present hour is left out, because a crawl adds to it between two reports.
+	until := byGroup.Until.Truncate(time.Hour)
+	if !byGroup.Since.Before(until) {
+		return nil
+	}
+
+	var requests [2]int64
+	for i, by := range []client.UsageBy{client.UsageBySite, client.UsageByGroup} {
+		report, err := c.SiteUsageReport(ctx, q.site, by, byGroup.Since, until)
+		if err != nil {
+			return err
+		}
+		for _, row := range report.Usage {
+			requests[i] += row.Connections
+		}
+	}
+	if missing := requests[0] - requests[1]; missing > 0 {
+		fmt.Fprintf(o.Notes, "The rows lack %s of %s, which an earlier release or a broad crawl has not kept by group.\n",
+			output.Counted(int(missing), "request", "requests"), q.site)
+	}
+	return nil
 }
