@@ -58,6 +58,8 @@ func (w wireLeaseInfo) info() (LeaseInfo, error) {
 // limit is reported for the proxy, or for another proxy with the same exit address.
 type Cooldown struct {
 	Namespace, Name string
+	// Address is the proxy's host and port. It is empty if the proxy has none.
+	Address string
 	// ExitAddress is empty if it is unknown.
 	ExitAddress string
 	// Target is empty if the cooldown applies to every target.
@@ -87,6 +89,7 @@ func (c *Client) Cooldowns(ctx context.Context, o CooldownOptions) iter.Seq2[Coo
 
 	type wire struct {
 		Proxy       string    `json:"proxy"`
+		Address     string    `json:"address"`
 		ExitAddress string    `json:"exitAddress"`
 		Target      string    `json:"target"`
 		Result      Result    `json:"result"`
@@ -102,6 +105,7 @@ func (c *Client) Cooldowns(ctx context.Context, o CooldownOptions) iter.Seq2[Coo
 		return Cooldown{
 			Namespace:   namespace,
 			Name:        name,
+			Address:     w.Address,
 			ExitAddress: w.ExitAddress,
 			Target:      w.Target,
 			Result:      w.Result,

@@ -21,6 +21,7 @@ type cooldownRoutes struct {
 
 type cooldownView struct {
 	Proxy       string `json:"proxy"`
+	Address     string `json:"address,omitzero"`
 	ExitAddress string `json:"exitAddress,omitzero"`
 	Target      string `json:"target,omitzero"`
 	Result      string `json:"result"`
@@ -44,7 +45,7 @@ func (s *cooldownRoutes) listCooldowns(x *exchange, r *http.Request) {
 	s.lists.write(x, r, "cooldowns", len(page), func(i int) any {
 		c := page[i]
 		return &cooldownView{
-			Proxy: c.Proxy.Key.String(), ExitAddress: c.Proxy.Exit(), Target: c.Target,
+			Proxy: c.Proxy.Key.String(), Address: addressOf(c.Proxy), ExitAddress: c.Proxy.Exit(), Target: c.Target,
 			Result: string(c.Result), Until: timestamp(c.Until),
 		}
 	}, next)

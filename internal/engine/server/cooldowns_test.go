@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
@@ -27,10 +29,10 @@ func TestCooldowns_ReportWithoutALeaseAndList(t *testing.T) {
 
 	at := func(d time.Duration) string { return timestamp(epoch.Add(d)) }
 	all := []cooldownView{
-		{"ns/a", "198.51.100.7", "shop.example", "banned", at(10 * time.Minute)},
-		{"ns/b", "198.51.100.7", "shop.example", "banned", at(10 * time.Minute)},
-		{"ns/c", "", "", "rate_limited", at(30 * time.Second)},
-		{"ns/c", "", "news.example", "banned", at(24 * time.Hour)},
+		{"ns/a", f.address("a"), "198.51.100.7", "shop.example", "banned", at(10 * time.Minute)},
+		{"ns/b", f.address("b"), "198.51.100.7", "shop.example", "banned", at(10 * time.Minute)},
+		{"ns/c", f.address("c"), "", "", "rate_limited", at(30 * time.Second)},
+		{"ns/c", f.address("c"), "", "news.example", "banned", at(24 * time.Hour)},
 	}
 
 	for query, want := range map[string][]cooldownView{
@@ -121,4 +123,9 @@ func TestReport_AnEmptyTargetMeansThatOfTheLease(t *testing.T) {
 	if len(page.Cooldowns) != 1 || page.Cooldowns[0].Target != "shop.example" {
 		t.Errorf("the cooldowns are %v", page.Cooldowns)
 	}
+}
+
+// address returns the host and port of a proxy in the namespace ns.
+func (f *fixture) address(name string) string {
+	return f.server.o.Fleet.Get(types.NamespacedName{Namespace: "ns", Name: name}).Endpoint.Address()
 }

@@ -136,7 +136,7 @@ func TestReport_ABanCountsOnceAndOnlyForTheCurrentInstance(t *testing.T) {
 	}
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/cooldowns", "").into(t, &list)
 	want := cooldownView{
-		"ns/a", "198.51.100.1", "shop.example", "banned", timestamp(epoch.Add(lease.DefaultCooldownWindow)),
+		"ns/a", f.address("a"), "198.51.100.1", "shop.example", "banned", timestamp(epoch.Add(lease.DefaultCooldownWindow)),
 	}
 	if !slices.Equal(list.Cooldowns, []cooldownView{want}) {
 		t.Errorf("the cooldowns are %v, want %v", list.Cooldowns, want)

@@ -72,6 +72,7 @@ func (s *publicAPI) table() map[string]methods {
 		"/v1/sites":                  {http.MethodGet: bodyless(s.listSites)},
 		"/v1/budgets":                {http.MethodGet: bodyless(s.listBudgets)},
 		"/v1/usage":                  {http.MethodGet: bodyless(s.traffic.listUsage)},
+		"/v1/memory":                 {http.MethodGet: bodyless(s.cooldowns.listMemory)},
 		"/v1/cooldowns": {
 			http.MethodGet:    bodyless(s.cooldowns.listCooldowns),
 			http.MethodPost:   s.cooldowns.reportProxy,

@@ -159,31 +159,50 @@ func (m *Memory) ForGateways() *gatewayapi.Memory {
 	return all
 }
 
-// Refusal says that a site has refused a proxy, and has not served it since.
-type Refusal struct {
+// Site is what is remembered of one crawl.
+type Site struct {
+	Namespace string
 	// Host is one host of the site.
 	Host string
-	// Name and ID identify the proxy.
+	// RatePerExit is in requests per second, or 0.
+	RatePerExit float64
+	// Refused has the oldest refusal first.
+	Refused []Refusal
+}
+
+// Refusal says that a site has refused the proxy with that name and ID, and has not served it since.
+type Refusal struct {
 	Name, ID string
 	At       time.Time
 }
 
-// Refusals returns those that the requests of principal have met, or all if that is empty. The newest
-// comes first.
-func (m *Memory) Refusals(principal string) (all []Refusal) {
+// Sites returns what the crawls of principal, or of all if that is empty, have shown since that time.
+// The latest comes first.
+func (m *Memory) Sites(principal string, since time.Time) (sites []Site) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	for crawl, s := range m.sites.All() {
-		if principal != "" && principal != crawl.Principal {
-			continue
-		}
-		for _, r := range s.Refused {
-			all = append(all, Refusal{Host: s.Host, Name: r.Name, ID: r.ID, At: r.At})
+	var selected []*storedSite
+	for _, s := range m.sites.All() {
+		if (principal == "" || principal == s.Principal) && !s.latest().Before(since) {
+			selected = append(selected, s)
 		}
 	}
-	slices.SortFunc(all, func(a, b Refusal) int {
-		return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name))
+	slices.SortFunc(selected, func(a, b *storedSite) int {
+		return cmp.Or(b.latest().Compare(a.latest()), cmp.Compare(keyOf(a.crawl()), keyOf(b.crawl())))
 	})
-	return all
+
+	for _, s := range selected {
+		site := Site{Namespace: s.Namespace, Host: s.Host}
+		if s.Rate != nil && !s.Rate.At.Before(since) {
+			site.RatePerExit = s.Rate.PerExit
+		}
+		for _, r := range s.Refused {
+			if !r.At.Before(since) {
+				site.Refused = append(site.Refused, Refusal(r))
+			}
+		}
+		sites = append(sites, site)
+	}
+	return sites
 }

@@ -38,11 +38,13 @@ func TestBroadCrawl_IsBoundedAndDisplacesNoOtherPrincipal(t *testing.T) {
 	}
 
 	stored := slices.DeleteFunc(m.Changes(false, now), func(e store.Entry) bool { return e.Value == nil })
-	kept := loaded(stored...).Refusals("broad")
-	ofList := slices.DeleteFunc(slices.Clone(kept), func(r sitememory.Refusal) bool { return r.Host != "long-list.example" })
-	if len(stored)+len(kept) > 20_000 || len(ofList) != 1000 || len(m.Refusals("small")) != 1 {
-		t.Errorf("got %d sites with %d refusals, %d of one site and %d of the other principal",
-			len(stored), len(kept), len(ofList), len(m.Refusals("small")))
+	size, longest := len(stored), 0
+	for _, site := range loaded(stored...).Sites("", time.Time{}) {
+		size += len(site.Refused)
+		longest = max(longest, len(site.Refused))
+	}
+	if other := m.Sites("small", time.Time{}); size > 20_000 || longest != 1000 || len(other) != 1 {
+		t.Errorf("got %d sites and refusals, %d refusals of one site, and %v for the other principal", size, longest, other)
 	}
 }
 

@@ -33,6 +33,7 @@ func NewCooldowns(f *factory.Factory) *cobra.Command {
 // cooldownItem is the form of epx get cooldowns -o json.
 type cooldownItem struct {
 	Proxy       string    `json:"proxy"`
+	Address     string    `json:"address,omitempty"`
 	ExitAddress string    `json:"exitAddress,omitempty"`
 	Target      string    `json:"target,omitempty"`
 	Result      string    `json:"result"`
@@ -58,14 +59,14 @@ func runCooldowns(ctx context.Context, o *CooldownsOptions) error {
 	var items []cooldownItem
 	for _, cd := range cooldowns {
 		items = append(items, cooldownItem{
-			cd.Namespace + "/" + cd.Name, cd.ExitAddress, cd.Target, string(cd.Result), cd.Until,
+			cd.Namespace + "/" + cd.Name, cd.Address, cd.ExitAddress, cd.Target, string(cd.Result), cd.Until,
 		})
 	}
 
-	return output.List(o.Streams, items, "There are no cooldowns.", "PROXY EXIT TARGET RESULT ENDS", func(cd cooldownItem) []any {
+	return output.List(o.Streams, items, "There are no cooldowns.", "PROXY EXIT TARGET RESULT ENDS ADDRESS", func(cd cooldownItem) []any {
 		return []any{
 			o.Installation.Shorten(cd.Proxy), cd.ExitAddress,
-			cmp.Or(cd.Target, "*"), cd.Result, output.Remaining(cd.Until),
+			cmp.Or(cd.Target, "*"), cd.Result, output.Remaining(cd.Until), cd.Address,
 		}
 	})
 }
