@@ -89,6 +89,7 @@ func newGet(f *factory.Factory) *cobra.Command {
 		get.NewProviders(f),
 		get.NewLeases(f),
 		get.NewCooldowns(f),
+		run.NewGetRuns(f),
 		get.NewVendors(f),
 		vendors.NewGetPresets(f),
 		site.NewGet(f),
@@ -98,8 +99,8 @@ func newGet(f *factory.Factory) *cobra.Command {
 }
 
 func newDelete(f *factory.Factory) *cobra.Command {
-	return cmdline.Parent("delete", "Delete pools, proxies, vendors, sites, budgets, tokens or an imported list",
-		append(deletion.NewCommands(f), token.NewDelete(f))...,
+	return cmdline.Parent("delete", "Delete pools, proxies, vendors, sites, budgets, tokens, jobs or an imported list",
+		append(deletion.NewCommands(f), token.NewDelete(f), run.NewDeleteJob(f))...,
 	)
 }
 

@@ -202,7 +202,7 @@ func TestRunHelp_IsShortAndNamesTheGlobalFlags(t *testing.T) {
 
 func TestRunHelp_HasEachFlagInOneGroup(t *testing.T) {
 	wantOutputs(t, map[string][]string{"run --help": {
-		`\nCommon flags:\n +--proxies (.+\n){12}\nProxies for this run:\n(.+\n)+ +--scheme `,
+		`\nCommon flags:\n +--proxies (.+\n){13}\nProxies for this run:\n(.+\n)+ +--scheme `,
 		`\nHealth checks:\n +--probe-url `,
 	}})
 

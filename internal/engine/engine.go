@@ -7,6 +7,7 @@
 package engine
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -48,6 +49,8 @@ type Options struct {
 	Health health.Options
 	// UsageStore saves the usage, the accounts of Budgets and the Memory. It is nil if they are not saved.
 	UsageStore store.Store
+	// Memory can be nil. An owner without a UsageStore sets it to keep the memory itself.
+	Memory *sitememory.Memory
 }
 
 // Engine holds the components that serve crawlers. Its owner must start Ledger, Keeper, Health and
@@ -66,7 +69,7 @@ type Engine struct {
 	// Pace decides when each request to a rate-limited site may be sent.
 	Pace pace.Scheduler
 	// Memory has what earlier crawls have learned about sites.
-	Memory sitememory.Memory
+	Memory *sitememory.Memory
 	// Budgets has the Budgets and what they have spent.
 	Budgets budget.Book
 	// Keeper saves the spending of the Budgets and the usage.
@@ -90,6 +93,7 @@ func New(o Options) (e *Engine, err error) {
 		Archive: usage.NewArchive(o.Clock, o.Log.WithName("usage")),
 		clock:   o.Clock, leading: o.Leading, cutOffSince: o.CutOffSince,
 	}
+	e.Memory = cmp.Or(o.Memory, &sitememory.Memory{})
 	e.Activity.Fleet = o.Fleet
 	e.Meter = &usage.Meter{Archive: e.Archive, Fleet: o.Fleet}
 	parts := []keeper.Part{
@@ -97,8 +101,8 @@ func New(o Options) (e *Engine, err error) {
 		{Content: &e.Budgets, Every: time.Second},
 		{Content: e.Archive, Every: 10 * time.Second},
 	}
-	if o.UsageStore != nil { // Otherwise the owner may keep the memory itself, as a job of epx run does.
-		parts = append(parts, keeper.Part{Content: &e.Memory, Every: 10 * time.Second})
+	if o.UsageStore != nil { // Without a store, the Keeper would discard the changes.
+		parts = append(parts, keeper.Part{Content: e.Memory, Every: 10 * time.Second})
 	}
 	e.Keeper = keeper.New(keeper.Options{
 		Store: o.UsageStore, Leading: o.Leading, InTerm: o.InTerm, Clock: o.Clock, Log: o.Log.WithName("usage"),
@@ -168,7 +172,7 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Budgets = &e.Budgets
 	o.Objects = e
 	o.Pace = &e.Pace
-	o.Memory = &e.Memory
+	o.Memory = e.Memory
 	o.Leading = e.Ready
 	o.LeadingSince = e.Health.SyncedAt // only the leader runs the health checks
 	o.CutOffSince = e.cutOffSince

@@ -10,8 +10,8 @@
 // testdata/stored has one directory for each commit that has added or extended a stored format, with
 // what that commit wrote: the objects and files of local and gcp proxies, pools, Sites and Budgets,
 // lease and usage stores, imported objects, and the tokens, saved flags, saved imports, last good
-// list, state of notifications, log of events, stored and loaded objects, spending of runs and summary
-// file of epx. It also has whole data directories of epx up and epx serve, which make test-full opens
+// list, state of notifications, log of events, stored and loaded objects, spending of runs, summary file
+// and jobs of epx, whose memory has the entries of the usage store. It also has whole data directories of epx up and epx serve, which make test-full opens
 // as root. The kubernetes and kvm providers keep their samples in their own testdata.
 //
 // Never edit or remove a sample, or a line of names/lease-store.txt. After a commit that changes a

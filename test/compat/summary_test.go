@@ -100,6 +100,11 @@ func keepEnvironment(t *testing.T) {
 // runCrawl runs the crawl of the samples with file as its --summary-file, and returns the exit code.
 func runCrawl(t *testing.T, file string) int {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	return runCrawlWith(t, "--max-lost", "1", "--summary-file", file)
+}
+
+// runCrawlWith is runCrawl with other flags, and in the present state directory.
+func runCrawlWith(t *testing.T, flags ...string) int {
 	keepEnvironment(t)
 
 	proxy, certificate := startShop(t)
@@ -108,11 +113,10 @@ func runCrawl(t *testing.T, file string) int {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 
-	return cli.Run([]string{
+	return cli.Run(slices.Concat([]string{
 		"epx", "run", "--proxies", dir + "/list.txt", "-f", dir + "/site.yaml", "--site-ca-file", dir + "/shop.crt",
-		"--probe-url", "http://probe.test/", "--cache", "--price-per-request", "0.25", "--max-lost", "1",
-		"--summary-file", file, "--", "sh", "-c", summaryCrawl,
-	}, strings.NewReader(""), io.Discard, t.Output())
+		"--probe-url", "http://probe.test/", "--cache", "--price-per-request", "0.25",
+	}, flags, []string{"--", "sh", "-c", summaryCrawl}), strings.NewReader(""), io.Discard, t.Output())
 }
 
 func TestSummary_WriteSample(t *testing.T) {

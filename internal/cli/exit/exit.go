@@ -18,6 +18,8 @@ const (
 	GaveUp      = 6
 	// BudgetSpent is for the --budget of epx run, and for a Budget that keeps a run from starting.
 	BudgetSpent = 7
+	// JobRunning says that another run of the same job has not ended.
+	JobRunning = 8
 	// BySignal plus the number of a signal is the code of a run that this signal has ended.
 	BySignal    = 128
 	Interrupted = 130

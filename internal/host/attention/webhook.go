@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +14,7 @@ import (
 	"net/url"
 	"time"
 
+	"golang.org/x/net/http/httpproxy"
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
@@ -19,6 +22,8 @@ const (
 	// queueLength bounds the messages that wait for a receiver.
 	queueLength = 100
 	postTimeout = 15 * time.Second
+	// triesOfSend are spread over five seconds.
+	triesOfSend = 3
 	// noticePause is the time from a lost message until lostNotice is posted.
 	noticePause = 5 * time.Minute
 )
@@ -48,10 +53,23 @@ func NewWebhook(target string) (*Webhook, error) {
 
 	// A redirect would turn the POST into a GET, and lose the message without an error.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	client := &http.Client{Timeout: postTimeout, CheckRedirect: stay, Transport: presentTransport()}
 	return &Webhook{
-		url: u, client: &http.Client{Timeout: postTimeout, CheckRedirect: stay}, queue: make(chan string, queueLength),
+		url: u, client: client, queue: make(chan string, queueLength),
 		retries: wait.Backoff{Duration: time.Second, Factor: 4, Steps: 6},
 	}, nil
+}
+
+// presentTransport uses the proxy and the root certificates that the environment names now. epx run
+// later points those variables at a gateway, which has stopped by the time of the post.
+func presentTransport() *http.Transport {
+	proxyFor := httpproxy.FromEnvironment().ProxyFunc()
+	roots, _ := x509.SystemCertPool() // Without them, the post fails with its own error.
+	return &http.Transport{
+		Proxy:             func(r *http.Request) (*url.URL, error) { return proxyFor(r.URL) },
+		TLSClientConfig:   &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		DisableKeepAlives: true,
+	}
 }
 
 // Digest identifies the URL without revealing it.
@@ -82,7 +100,7 @@ func (w *Webhook) Run(ctx context.Context, sender string, report func(error)) {
 			text = lostNotice
 		}
 
-		err := w.deliver(ctx, fmt.Sprintf("%s (epx on %s)", text, sender), report)
+		err := w.deliver(ctx, signed(text, sender), report)
 		if ctx.Err() != nil {
 			return
 		}
@@ -93,6 +111,17 @@ func (w *Webhook) Run(ctx context.Context, sender string, report func(error)) {
 		}
 	}
 }
+
+// Send posts one message without Run, and blocks for up to half a minute. sender is as in Run.
+func (w *Webhook) Send(ctx context.Context, sender, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*postTimeout)
+	defer cancel()
+	brief := *w
+	brief.retries.Steps = triesOfSend
+	return brief.deliver(ctx, signed(text, sender), func(error) {})
+}
+
+func signed(text, sender string) string { return fmt.Sprintf("%s (epx on %s)", text, sender) }
 
 // rejectedError is the status of a response that is no success.
 type rejectedError int

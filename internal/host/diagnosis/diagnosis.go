@@ -35,6 +35,9 @@ type Site struct {
 	Warnings []Warning
 	// Slowdown is nil unless turning learning off could speed the crawl up.
 	Slowdown *Slowdown
+	// Verdict leaves out what holds only while the crawl and its gateway run. It also leaves out the
+	// warnings and the sessions, which have lines of their own in a summary.
+	Verdict Verdict
 
 	// ofPlatform has the clauses about Platform, which come before all others.
 	ofPlatform string
@@ -48,16 +51,6 @@ type Site struct {
 
 // Name identifies the site over time, which the example host of a platform does not.
 func (s Site) Name() string { return cmp.Or(s.Platform, s.Host) }
-
-// AfterCrawl leaves out what holds only while the crawl and its gateway run. The gateway's last
-// report can be older than the last page. It also leaves out the sessions, because SessionMoves and
-// NeedsSession describe those of the whole crawl.
-func (s Site) AfterCrawl() Site {
-	clauses := strings.Split(strings.ReplaceAll(s.Effects, seeFailedRequests, ""), "; ")
-	s.Effects = join(slices.DeleteFunc(clauses, func(clause string) bool { return clause == s.waits })...)
-	s.sessions = ""
-	return s
-}
 
 // WithoutPageText leaves out what the warnings quote from the site's pages, which can be private.
 func (s Site) WithoutPageText() Site {
@@ -113,6 +106,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		s.Behaviour = ""
 		s.Effects = join(d.cooldowns(), d.tier(), d.waits())
 	}
+	s.Verdict = d.verdict(&s)
 	return s
 }
 

@@ -7,12 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// These sentences say how to overrule a Slowdown in a run with its own gateway, and where there is
-// no room for a command.
-const (
-	OverruleInRun   = "if the gateway has slowed a site by mistake, overrule it with epx run --no-learning"
-	OverruleInBrief = "If the gateway slows a site by mistake, set learning: Disabled in its Site, as epx status shows."
-)
+// OverruleInBrief says how to overrule a Slowdown where there is no room for a command.
+const OverruleInBrief = "If the gateway slows a site by mistake, set learning: Disabled in its Site, as epx status shows."
 
 // Slowdown is a finding for which the gateway holds requests back by its own judgement.
 type Slowdown client.SiteFinding

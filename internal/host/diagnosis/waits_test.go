@@ -12,9 +12,9 @@ var bannedShop = client.ActivityRow{
 	Waiting: []client.WaitingRequests{{Cause: "exit", Requests: 8, WaitSeconds: 12}},
 }
 
-func TestAfterCrawl_NothingStandsStill(t *testing.T) {
+func TestVerdict_NothingStandsStill(t *testing.T) {
 	if got := Describe(&bannedShop,
-		path.Base).AfterCrawl().Sentence(); got != "shop.example has banned every exit of the source list" {
+		path.Base).Verdict.Cause; got != "shop.example has banned every exit of the source list" {
 		t.Error(got)
 	}
 }

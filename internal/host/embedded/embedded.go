@@ -32,6 +32,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
@@ -95,6 +96,8 @@ type Options struct {
 	// SharesSpending keeps the spending of the files' Budgets in the user's state directory, together
 	// with that of other runs. It is for a single run, which has no stores.
 	SharesSpending bool
+	// Memory, unless it is nil, has what earlier runs have learned about sites. The caller saves it.
+	Memory *sitememory.Memory
 	// NewStores says that the stores are rightly empty.
 	NewStores  bool
 	Log        logr.Logger
@@ -195,7 +198,7 @@ func (in *Instance) startEngine(ctx context.Context) (err error) {
 		return err
 	}
 	in.engine, err = engine.New(engine.Options{
-		Fleet: in.fleet, Clock: clock.RealClock{}, Log: o.Log, UsageStore: o.UsageStore,
+		Fleet: in.fleet, Clock: clock.RealClock{}, Log: o.Log, UsageStore: o.UsageStore, Memory: o.Memory,
 		Lease:  lease.Options{Store: o.LeaseStore, StoreSecret: o.StoreSecret},
 		Health: health.Options{Prober: in.probes, Metrics: in.recorder},
 	})

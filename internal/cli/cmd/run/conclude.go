@@ -17,11 +17,15 @@ import (
 func (o *Options) conclude(
 	ctx context.Context, notes *strings.Builder, d *summary.Document, w *watch, from source, commandErr error,
 ) {
-	describeBudgetRefusals(notes, from.scope.State().BudgetRefusals)
+	state := from.scope.State()
+	d.Counts.Rejections = state.Rejections
+	d.Counts.VendorErrors = state.VendorErrors.Count
+	describeVendorErrors(notes, state.VendorErrors)
+	describeBudgetRefusals(notes, state.BudgetRefusals)
 	turnedAway := w.monitor.TurnedAway()
 	w.losses.AddUnlisted(turnedAway.AtLogin + turnedAway.Unserved)
 	d.Lost = w.losses.Report()
-	if o.isJob() {
+	if o.isUnattended() {
 		for _, line := range o.describeLosses(&d.Lost, turnedAway, w.losses.UnknownPages()) {
 			fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
 		}
@@ -50,7 +54,12 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	d.Counts.ClientErrors = w.losses.ClientErrors()
 	d.Counts.Redirects = w.losses.Redirects()
 
-	shortfall, reason := o.shortfall(d, w.losses.Yield())
+	got := w.losses.Yield()
+	if d.Job.Name != "" {
+		d.Job.CountedPages = got.Pages
+	}
+	o.job.compare(notes, d)
+	shortfall, reason := o.shortfall(d, got)
 	switch {
 	case w.gaveUp.Load():
 		d.Outcome = summary.GaveUp
@@ -63,7 +72,7 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	default:
 		d.Outcome = cmp.Or(shortfall, summary.Succeeded)
 	}
-	if d.Outcome == summary.Interrupted && o.isJob() { // A crawler that shuts down cleanly exits with 0.
+	if d.Outcome == summary.Interrupted && o.isUnattended() { // A crawler that shuts down cleanly exits with 0.
 		fmt.Fprintln(notes, "epx: the run was interrupted by a signal, so the crawl may be incomplete")
 	}
 	switch {
@@ -103,12 +112,19 @@ func (o *Options) publish(ctx context.Context, d *summary.Document, failure erro
 		note(message)
 	}
 
-	if o.job.summaryFile != "" {
-		if err := d.WriteFile(o.job.summaryFile); err != nil {
+	lasting := context.WithoutCancel(ctx)
+	o.job.saveMemory(lasting, d)
+	if o.unattended.summaryFile != "" {
+		if err := d.WriteFile(o.unattended.summaryFile); err != nil {
 			d.ExitCode = cmp.Or(d.ExitCode, exit.Failed)
 			_, message := exit.Explain(ctx, err)
 			note("could not write the summary: " + message)
 		}
+	}
+
+	o.job.end(d)
+	if err := o.notifyFailure(lasting, d); err != nil {
+		note("warning: could not post to --notify-url: " + err.Error())
 	}
 
 	// Standard output is the command's. An error of standard error cannot be reported.

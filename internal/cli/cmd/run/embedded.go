@@ -45,13 +45,16 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	if err := o.inputs.List.CheckProxyArgument(o.Notes); err != nil {
 		return err
 	}
-	if err := cmp.Or(o.checkJobFlags(), o.checkRateFlags()); err != nil {
+	if err := cmp.Or(o.checkUnattendedFlags(), o.checkRateFlags()); err != nil {
 		return err
 	}
 
 	// A run that cannot start has a summary too, so that a script does not take that of an earlier
 	// run for it.
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
+	if err := o.beginJob(ctx, d); err != nil {
+		return o.publish(ctx, d, err)
+	}
 	return o.publish(ctx, d, o.crawl(ctx, d))
 }
 
@@ -64,6 +67,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	w := newWatch()
 	run := runs.New(w.losses)
+	run.KeepsRejections = o.job != nil
 	if o.inputs.Limits.HasBudget() {
 		run.IsCrawled = w.losses.IsCrawled
 	}
@@ -123,13 +127,15 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if failure := o.summarize(context.WithoutCancel(ctx), &notes, d, in, instance, w); failure != nil {
 		fmt.Fprintln(&notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
 	}
+	o.job.keepResponses(&notes, d, run.RejectedResponses())
 	// A command can end on the gateway's refusals before the next report shows that all is spent.
 	w.budgetSpent = instance.HasSpentRunBudget()
 	o.conclude(ctx, &notes, d, w, from, err)
 	return nil
 }
 
-// startEmbedded starts a gateway that keeps only what the Budgets of files spend, and directs the
+// startEmbedded starts a gateway that keeps only what the Budgets of files spend and what a job learns, and
+// directs the
 // command's variables to it. token opens its API.
 func (o *Options) startEmbedded(
 	ctx context.Context, token string, hooks egressgateway.Hooks,
@@ -161,6 +167,7 @@ func (o *Options) startEmbedded(
 	instance, err := embedded.Start(ctx, embedded.Options{
 		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
 		SharesSpending: true,
+		Memory:         o.job.loadMemory(ctx),
 		GatewayLog:     gatewayLog,
 		GatewayMetrics: o.metricsListen.String(),
 		Hooks:          hooks,

@@ -135,7 +135,7 @@ func (l launch) export(variables map[string]string, notices []string) error {
 // administratorVariables give a command more than the principal of --as may do.
 var administratorVariables = []string{
 	"DISCOVERY_TOKEN", "GATEWAY_TOKEN", "GATEWAY_TOKEN_PREVIOUS", "KUBECONFIG", "EPX_DATA_DIR",
-	"EGRESS_VENDOR_CREDENTIALS", "EGRESS_NOTIFY_URL",
+	"EGRESS_VENDOR_CREDENTIALS", envNotifyURL,
 }
 
 // unsetAdministratorVariables prepares the environment of a command that runs as another principal.

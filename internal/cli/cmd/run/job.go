@@ -1,78 +1,186 @@
 package run
 
 import (
+	"context"
 	"errors"
-	"slices"
-	"strconv"
+	"fmt"
+	"io"
+	"os"
+	"strings"
 	"time"
 
-	"github.com/spf13/pflag"
-
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/job"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 )
 
-// shortestGiveUp is how often the monitor looks at a crawl.
-const shortestGiveUp = time.Second
+// jobRun is one run of the job of --job. Trouble with the job's files costs a warning, and never the
+// crawl. Its methods do nothing if it is nil.
+type jobRun struct {
+	job.Job
+	unlock func()
+	// followsKilled says that the job's previous run was killed.
+	followsKilled bool
+	// memory is nil unless the run has a gateway of its own.
+	memory *sitememory.Memory
+	// recalled is what memory had at the start.
+	recalled []sitememory.Site
 
-var jobFlagNames = []string{"summary-file", "max-lost", "min-pages", "give-up-after"}
-
-// jobFlags are for an unattended run.
-type jobFlags struct {
-	summaryFile string
-	maxLost     summary.LossLimit
-	minPages    int64
-	// giveUpAfter is 0 without the flag.
-	giveUpAfter time.Duration
+	notes io.Writer
+	// warnings are for the summary's messages.
+	warnings []string
 }
 
-func (j *jobFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&j.summaryFile, "summary-file", "",
-		"write the summary with the lost URLs to this `FILE`, as JSON with mode 0600")
-	flags.Var(&j.maxLost, "max-lost", "exit with 5 if more than this `NUMBER` of URLs is lost, such as 0 or 1%")
-	flags.Func("min-pages", "exit with 5 if the command gets fewer than this `NUMBER` of pages", j.setMinPages)
-	flags.Func("give-up-after", "stop and exit with 6 once requests have got no page for this `DURATION`", j.setGiveUp)
-}
-
-func (j *jobFlags) setMinPages(text string) error {
-	pages, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || pages < 0 {
-		return errors.New("it must be a number of pages, such as 100")
-	}
-	j.minPages = pages
-	return nil
-}
-
-func (j *jobFlags) setGiveUp(text string) error {
-	after, err := time.ParseDuration(text)
-	if err != nil || after < shortestGiveUp {
-		return errors.New("it must be a duration of at least 1s, such as 5m")
-	}
-	j.giveUpAfter = after
-	return nil
-}
-
-func (o *Options) checkJobFlags() error {
-	for _, name := range []string{"max-lost", "min-pages", "give-up-after"} {
-		if o.given(name) && !o.route.Inspected() {
-			return exit.Usagef("--%s needs --inspect or --mirror, because the gateway cannot tell a page from a block inside a tunnel", name)
-		}
-	}
-
-	if !o.given("summary-file") {
+// beginJob takes the job of --job, if there is one, and gives d the median of its runs. It fails only
+// if the job is running.
+func (o *Options) beginJob(ctx context.Context, d *summary.Document) error {
+	if o.unattended.jobName == "" {
 		return nil
 	}
-	if err := summary.CheckFile(o.job.summaryFile); err != nil {
-		return exit.Usagef("--summary-file: %w", err)
+
+	d.Job.Name = o.unattended.jobName
+	named, err := job.Named(d.Job.Name)
+	r := &jobRun{Job: named, unlock: func() {}, notes: o.Notes}
+	if err != nil {
+		r.warn("has no state directory", err)
+		return nil
 	}
+
+	unlock, err := r.Lock(ctx)
+	if errors.Is(err, job.ErrRunning) {
+		return exit.WithCode(exit.JobRunning, fmt.Errorf("the command was not started, because %w", err))
+	}
+	if r.warn("cannot keep a second run out", err); err == nil {
+		r.unlock = unlock
+	}
+
+	earlier, err := r.Runs(false)
+	r.warn("cannot read all of its runs", err)
+	r.followsKilled = len(earlier) > 0 && earlier[len(earlier)-1].Outcome == summary.Killed
+	d.Job.Median = summary.MedianFor(d, earlier)
+	r.warn("cannot record this run", r.Begin(d))
+	o.job = r
 	return nil
 }
 
-// isJob reports whether a flag asks for the losses of the run.
-func (o *Options) isJob() bool {
-	return o.printsDocument() || slices.ContainsFunc(jobFlagNames, o.given)
+// warn does nothing if err is nil. It names only the first of several errors.
+func (r *jobRun) warn(what string, err error) {
+	if err == nil {
+		return
+	}
+	first, _, _ := strings.Cut(err.Error(), "\n")
+	warning := output.Printable(fmt.Sprintf("warning: the job %s %s: %s", r.Name, what, first), "")
+	r.warnings = append(r.warnings, warning)
+	fmt.Fprintln(r.notes, "epx:", warning)
 }
 
-// printsDocument reports whether -o replaces the summary for people.
-func (o *Options) printsDocument() bool { return o.Format != output.Text }
+// loadMemory returns what the job's earlier runs have learned. The end of the run saves it again.
+func (r *jobRun) loadMemory(ctx context.Context) *sitememory.Memory {
+	if r == nil {
+		return nil
+	}
+	r.memory = &sitememory.Memory{}
+	r.warn("may have forgotten its sites", r.LoadMemory(ctx, r.memory))
+	r.memory.Expire(time.Now())
+	r.recalled = r.memory.Sites("", time.Time{})
+	return r.memory
+}
+
+// describeRecalled says what the run has started from, so that a rate without rejections is no riddle.
+func describeRecalled(sites []sitememory.Site) string {
+	latest := sites[0]
+	var facts []string
+	if latest.RatePerExit > 0 {
+		facts = append(facts, "a rate of "+site.RateOf(latest.RatePerExit).String()+" for each exit")
+	}
+	if n := len(latest.Refused); n > 0 {
+		facts = append(facts, output.Counted(n, "refused address", "refused addresses"))
+	}
+
+	line := fmt.Sprintf("the job had remembered %s at %s", strings.Join(facts, " and "), latest.Host)
+	if more := len(sites) - 1; more > 0 {
+		line += ", and " + output.Counted(more, "other site", "other sites")
+	}
+	return output.Printable(line, "")
+}
+
+// keepResponses saves the rejected responses, and names their files.
+func (r *jobRun) keepResponses(notes io.Writer, d *summary.Document, responses []runs.RejectedResponse) {
+	if r == nil {
+		return
+	}
+	r.warn("cannot save the rejected responses", r.SaveResponses(d, responses))
+
+	kept := d.Job.RejectedResponses
+	for _, response := range kept[:min(len(kept), mostSummarizedSites)] {
+		fmt.Fprintln(notes, "epx:", output.Printable(
+			fmt.Sprintf("the first rejection of %s (%s) is in %s", response.Host, response.Kind, response.File), ""))
+	}
+	if more := len(kept) - mostSummarizedSites; more > 0 {
+		fmt.Fprintln(notes, "epx: that directory has", output.Counted(more, "more rejection", "more rejections"))
+	}
+}
+
+// compare writes the lines that relate d to the job's earlier runs.
+func (r *jobRun) compare(notes io.Writer, d *summary.Document) {
+	if r == nil {
+		return
+	}
+	if len(r.recalled) > 0 {
+		fmt.Fprintln(notes, "epx:", describeRecalled(r.recalled))
+	}
+	if r.followsKilled {
+		fmt.Fprintln(notes, "epx: the job's previous run was killed before it could write its summary")
+	}
+	fmt.Fprintln(notes, "epx:", d.Comparison(time.Since(d.StartedAt)))
+}
+
+// saveMemory also adds the warnings so far to d. The gateway must have stopped.
+func (r *jobRun) saveMemory(ctx context.Context, d *summary.Document) {
+	if r == nil {
+		return
+	}
+	if r.memory != nil {
+		r.warn("cannot save what it has learned", r.SaveMemory(ctx, r.memory))
+	}
+	d.Messages = append(d.Messages, r.warnings...)
+}
+
+// end saves the final summary, and lets the next run in.
+func (r *jobRun) end(d *summary.Document) {
+	if r == nil {
+		return
+	}
+	defer r.unlock()
+	r.warn("cannot save the summary", r.Save(d))
+}
+
+// notifyFailure posts to --notify-url unless the run has succeeded. The message has no URL and no text
+// of a site or a vendor, because a chat has more readers than the summary.
+func (o *Options) notifyFailure(ctx context.Context, d *summary.Document) error {
+	if o.unattended.webhook == nil || d.Outcome == summary.Succeeded && d.ExitCode == 0 {
+		return nil
+	}
+
+	subject := "A run"
+	if d.Job.Name != "" {
+		subject = "The job " + d.Job.Name
+	}
+	text := fmt.Sprintf("%s has failed with the outcome %s and exit code %d", subject, d.Outcome, d.ExitCode)
+	switch {
+	case d.CommandExitCode == nil && d.ExitCode == exit.JobRunning:
+		text += ", because its previous run has not ended"
+	case d.CommandExitCode == nil:
+	case d.Job.Median.Runs > 0:
+		text += "; " + d.Comparison(d.Took())
+	default:
+		text += fmt.Sprintf("; %d pages, %d lost, %d rejections, %s, a cost of %s",
+			d.Counts.Pages, d.Lost.Count, d.Counts.Rejections, d.Took().Round(time.Second), d.BriefCost())
+	}
+	host, _ := os.Hostname() // It only helps to tell senders apart.
+	return o.unattended.webhook.Send(ctx, host, text)
+}

@@ -25,7 +25,7 @@ import (
 // The notes name mostNamedLosses URLs, each with up to longestNamedURL bytes.
 const mostNamedLosses, longestNamedURL = 3, 200
 
-// describeLosses returns the lines about the losses of a job.
+// describeLosses returns the lines about the losses of an unattended run.
 func (o *Options) describeLosses(
 	lost *losses.Report, turnedAway monitor.TurnedAway, unknown []losses.Copies,
 ) (lines []string) {
@@ -69,7 +69,9 @@ func (o *Options) countLosses(lost *losses.Report) string {
 
 	switch {
 	case len(lost.URLs) == 0:
-	case o.job.summaryFile == "" && !o.printsDocument():
+	case o.job != nil && lost.Unlisted == 0:
+		line += "; epx get runs " + o.job.Name + " -o json lists lost URLs"
+	case o.unattended.summaryFile == "" && o.job == nil && !o.printsDocument():
 		line += "; --summary-file lists lost URLs"
 	case lost.Unlisted > 0:
 		line += fmt.Sprintf("; the summary lists only %d of them", len(lost.URLs))

@@ -50,12 +50,12 @@ func watchRevocation(ctx context.Context, run through.Run, rejected <-chan struc
 	}
 }
 
-// noteRevocation gives a job with --give-up-after up at once, because no further page can come.
+// noteRevocation gives a run with --give-up-after up at once, because no further page can come.
 func (o *Options) noteRevocation(ctx context.Context, w *watch) {
 	w.revoked.Store(true)
 	w.monitor.MarkRevoked()
 	fmt.Fprintln(o.Notes, "epx:", errRevoked)
-	if o.job.giveUpAfter > 0 && !w.gaveUp.Swap(true) {
+	if o.unattended.giveUpAfter > 0 && !w.gaveUp.Swap(true) {
 		go w.giveUp(ctx)
 	}
 }

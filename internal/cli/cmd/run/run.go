@@ -31,7 +31,9 @@ type Options struct {
 	// allowDirect says that the command's direct connections are not caught.
 	allowDirect bool
 	quiet       bool
-	job         jobFlags
+	unattended  unattendedFlags
+	// job is nil without --job, and until its run has begun.
+	job *jobRun
 	// metricsListen is the address of the embedded gateway's metrics, if any.
 	metricsListen cmdline.Address
 	// lastNotice is the last line that the embedded gateway has printed, as a string.
@@ -43,7 +45,7 @@ type Options struct {
 var flagGroups = []cmdline.FlagGroup{
 	{Title: "Common flags", Flags: []string{
 		"proxies", "proxy", "inspect", "filename", "attr", "session", "forward",
-		"rate", "budget", "max-lost", "min-pages", "give-up-after",
+		"rate", "budget", "job", "max-lost", "min-pages", "give-up-after",
 	}},
 	{Title: "Proxies for this run", Flags: []string{"format", "columns", "skip-invalid"}, TakesRest: true},
 	{Title: "Retries and browsers", Flags: []string{"mirror", "cache", "no-learning", "wait"}},
@@ -59,7 +61,7 @@ var flagGroups = []cmdline.FlagGroup{
 		"via", "via-credentials-file", "allow-destinations", "site-ca-file",
 		"allow-direct", "gateway-arg", "metrics-listen", "as", "inspect-allow-http",
 	}},
-	{Title: "Output", Flags: []string{"summary-file", "quiet", "help"}},
+	{Title: "Output", Flags: []string{"summary-file", "notify-url", "quiet", "help"}},
 }
 
 // New returns the command epx run.
@@ -72,14 +74,14 @@ func New(f *factory.Factory) *cobra.Command {
 variables. Add --inspect to have blocked requests retried, and to use --rate or
 judge losses. Give clients a timeout of 180 seconds, because requests can be queued.
 
-With --proxies, --proxy or -f, epx runs its own gateway until the command ends.
+With --proxies, --proxy or -f, epx runs its own gateway.
 Otherwise it uses that of epx serve, epx up or a cluster. Its own gateway or
 --inspect gives a summary, as JSON with -o json.
 
-For the variables, the CA bundle, exit codes and signals, see docs/reference/epx.md.`,
+For variables, the CA bundle, exit codes and signals, see docs/reference/epx.md.`,
 		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
   epx run --proxy env --rotating --inspect -- scrapy crawl shop
-  epx run --inspect --max-lost 1% --give-up-after 5m -- scrapy crawl shop
+  epx run --inspect --job shop --max-lost 1% -- scrapy crawl shop
   epx run --attr country=de -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -102,7 +104,7 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
 		"catch no direct connections; for sudo and snaps")
 	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "print no progress, only warnings and the summary")
 	cmd.Flags().Var(&o.metricsListen, "metrics-listen", "address for /metrics, without authentication")
-	o.job.register(cmd.Flags())
+	o.unattended.register(cmd.Flags())
 	cmdline.GroupFlags(cmd, flagGroups)
 	return cmd
 }
@@ -125,7 +127,7 @@ func run(ctx context.Context, o *Options) error {
 	}
 
 	// The requests of a plain run within another run count for that one.
-	if o.isJob() || o.route.Inspected() && !route.IsInRun() {
+	if o.isUnattended() || o.route.Inspected() && !route.IsInRun() {
 		return runShared(ctx, o)
 	}
 	return launch{Options: o}.start(ctx, o.Installation)

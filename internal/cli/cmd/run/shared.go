@@ -35,25 +35,28 @@ var errNoReports = errors.New("the gateway cannot report on it")
 var errCluster = errors.New("each gateway of a cluster sees only some of a run's requests; use epx serve, epx up or --proxies")
 
 // runShared runs a command through the gateway of epx serve or epx up, and says afterwards how its
-// crawl has gone. If the gateway cannot tell, only a job is refused.
+// crawl has gone. If the gateway cannot tell, only an unattended run is refused.
 func runShared(ctx context.Context, o *Options) error {
 	if _, err := o.route.Parameters(""); err != nil {
 		return err
 	}
-	if err := o.checkJobFlags(); err != nil {
+	if err := o.checkUnattendedFlags(); err != nil {
 		return err
 	}
 
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
+	if err := o.beginJob(ctx, d); err != nil {
+		return o.publish(ctx, d, err)
+	}
 	err := o.crawlShared(ctx, d)
 	var note string
-	switch i := slices.IndexFunc(jobFlagNames, o.given); {
+	switch i := slices.IndexFunc(unattendedFlagNames, o.given); {
 	case errors.Is(err, errCluster) && i >= 0:
-		return o.publish(ctx, d, exit.Usagef("--%s does not work here, because %w", jobFlagNames[i], err))
+		return o.publish(ctx, d, exit.Usagef("--%s does not work here, because %w", unattendedFlagNames[i], err))
 	case errors.Is(err, errCluster) && o.printsDocument():
 		note = "-o has no effect"
 	case errors.Is(err, errCluster): // That is normal there.
-	case errors.Is(err, errNoReports) && o.isJob():
+	case errors.Is(err, errNoReports) && o.isUnattended():
 		return o.publish(ctx, d, exit.Unreachablef("the run was not started, because %w", err))
 	case errors.Is(err, errNoReports):
 		note = "this run gets no summary"
@@ -101,7 +104,7 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 
 	logins := portLogins{w: w}
 	l := launch{Options: o, gateway: g, stays: true, orders: w.orders}
-	if o.isJob() { // Only a job needs its failed logins, whose local port slows each request.
+	if o.isUnattended() { // Only an unattended run needs its failed logins, whose local port slows each request.
 		l.logins = &through.LoginWatcher{Observe: logins.observe}
 	}
 	err = l.start(ctx, o.Installation)
@@ -185,7 +188,7 @@ func (o *Options) summarizeShared(
 	if total.Connections+total.Refused+total.Pages == 0 {
 		switch {
 		case mistaken, d.Incomplete, f.w.stopping():
-		case o.isJob(), o.forward:
+		case o.isUnattended(), o.forward:
 			fmt.Fprintln(notes, unusedGateway)
 		default: // Nothing has watched the logins.
 			fmt.Fprintln(notes, unusedGateway+", or lacked the user name and the password in EGRESS_GATEWAY")
@@ -222,5 +225,7 @@ func (o *Options) summarizeShared(
 			sites = append(sites, diagnosis.Describe(&found, o.Installation.Shorten))
 		}
 	}
-	summarizeSites(notes, sites)
+	learned, _ := g.API.Memory(ctx, d.StartedAt) // The gateway may be of an earlier release.
+	d.Learned = slices.DeleteFunc(learned, func(s client.RememberedSite) bool { return !f.HasHost(s.Target) })
+	summarizeSites(notes, sites, d.Learned, installation)
 }

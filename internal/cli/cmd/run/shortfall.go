@@ -11,17 +11,18 @@ import (
 
 // shortfall returns "" if the crawl meets the limits of the flags.
 func (o *Options) shortfall(d *summary.Document, got losses.Yield) (_ summary.Outcome, reason string) {
-	j := &o.job
+	u := &o.unattended
+	least, why := u.minPages.Pages(d.Job.Median)
 	switch {
-	case j.maxLost.IsExceededBy(&d.Lost):
-		return summary.TooManyLost, fmt.Sprintf("--max-lost is %s", &j.maxLost)
-	case j.maxLost.IsSet() && d.Incomplete:
+	case u.maxLost.IsExceededBy(&d.Lost):
+		return summary.TooManyLost, fmt.Sprintf("--max-lost is %s", &u.maxLost)
+	case u.maxLost.IsSet() && d.Incomplete:
 		return summary.TooManyLost, "--max-lost cannot be checked without all of its requests"
-	case got.Pages < j.minPages && d.Incomplete:
+	case float64(got.Pages) < least && d.Incomplete:
 		return summary.TooFewPages, "--min-pages cannot be checked without all of its requests"
-	case got.Pages < j.minPages:
-		return summary.TooFewPages, fmt.Sprintf("it has got %s, and --min-pages is %d", describeYield(got), j.minPages)
-	case got.Pages == 0 && j.maxLost.IsSet() && !o.given("min-pages"):
+	case float64(got.Pages) < least:
+		return summary.TooFewPages, fmt.Sprintf("it has got %s, and %s", describeYield(got), why)
+	case got.Pages == 0 && u.maxLost.IsSet() && !o.given("min-pages"):
 		return summary.TooFewPages, fmt.Sprintf("it has got %s; --max-lost needs one, unless you add --min-pages 0", describeYield(got))
 	}
 	return "", ""

@@ -126,15 +126,10 @@ func (o *Options) summarize(
 	ownGateway := diagnosis.Installation{Kind: diagnosis.Run}
 	summarizeWarnings(notes, diagnosis.Warnings(found.Findings), ownGateway)
 	report.WriteSharedLimits(notes, "epx: ", found.Findings, ownGateway) // It can explain the lines of single hosts.
-	summarizeSites(notes, sites)
-
-	switch slowdown := sites.Slowdown(); {
-	case slowdown == nil:
-	case slowdown.ForbiddenPath != "":
-		report.WriteRemedy(notes, "epx: ", slowdown.Remedy(ownGateway))
-	case !w.gaveUp.Load(): // A site that serves nothing has not merely been slowed.
-		fmt.Fprintln(notes, "epx:", diagnosis.OverruleInRun)
+	if d.Learned, err = c.Memory(ctx, d.StartedAt); err != nil {
+		return err
 	}
+	summarizeSites(notes, sites, d.Learned, ownGateway)
 	return summarizeBudgets(ctx, in, c, notes)
 }
 
@@ -163,24 +158,6 @@ func hasPricePerRequest(ctx context.Context, c *client.Client) bool {
 		}
 	}
 	return false
-}
-
-// summarizeSites leaves out the sites about which other lines of the summary say everything.
-func summarizeSites(w io.Writer, sites report.TroubledSites) {
-	var sentences []string
-	for _, site := range sites {
-		site.Warnings = nil
-		if sentence := site.AfterCrawl().Sentence(); sentence != "" {
-			sentences = append(sentences, sentence)
-		}
-	}
-
-	for _, sentence := range sentences[:min(len(sentences), mostSummarizedSites)] {
-		fmt.Fprintln(w, "epx:", output.Printable(sentence, ""))
-	}
-	if more := len(sentences) - mostSummarizedSites; more > 0 {
-		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "limited, banned or failed")
-	}
 }
 
 func summarizeWarnings(w io.Writer, warnings []diagnosis.Warning, in diagnosis.Installation) {

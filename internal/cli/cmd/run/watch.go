@@ -111,7 +111,7 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 		Obstacles: func(ctx context.Context) monitor.Obstacles {
 			return monitor.ObstaclesOf(activityIn(ctx, from.scope, from.api))
 		},
-		GiveUp: monitor.GiveUp{After: o.job.giveUpAfter, Progress: progress, Stop: func() { go w.giveUp(ctx) }},
+		GiveUp: monitor.GiveUp{After: o.unattended.giveUpAfter, Progress: progress, Stop: func() { go w.giveUp(ctx) }},
 		Say:    func(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) },
 	})
 

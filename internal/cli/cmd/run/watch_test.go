@@ -39,7 +39,8 @@ func TestJudge_OnlyGivingUpComesBeforeASpentBudget(t *testing.T) {
 		false: {summary.BudgetSpent, exit.BudgetSpent},
 	} {
 		// The run has also got a signal, its command has failed, and it has too few pages.
-		o, w, d := &Options{job: jobFlags{minPages: 1}}, newWatch(), summary.NewDocument(time.Now(), true)
+		o, w, d := &Options{}, newWatch(), summary.NewDocument(time.Now(), true)
+		_ = o.unattended.minPages.Set("1")
 		w.budgetSpent = true
 		w.gaveUp.Store(gaveUp)
 		w.signaled.Store(new(time.Now()))

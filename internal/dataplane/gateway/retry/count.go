@@ -30,12 +30,25 @@ func (r *run) countResponse(t *tries.RoundTrip) gatewayapi.Ending {
 		// of the crawl that it is meant to diagnose.
 		r.o.Usage.AddTry(t.Exit.UsageKey(), reported, reported.Outcome != site.Unreachable)
 	}
+	switch {
+	case reported.Outcome == site.Unreachable:
+		r.req.Tracked.FailedAtVendor(t.Status)
+	case reported.Outcome == site.Normal:
+	case t == r.last:
+		r.req.Tracked.Rejected(reported.Sign, t.Response)
+	default: // The response of a parallel try has been closed.
+		r.req.Tracked.Rejected(reported.Sign, nil)
+	}
 	return requestlog.EndingOf(&reported, t.Status)
 }
 
 // countFailure adds a failed try to the usage if the site may have caused the failure, or if the
 // try was sent through a proxy that charges per request. It returns e unchanged.
 func (r *run) countFailure(e Event) Event {
+	if f := &e.Fault; f.Status != 0 || f.Vendor != nil || f.Cause == transport.Rejected {
+		r.req.Tracked.FailedAtVendor(f.Status)
+	}
+
 	isSites := e.Sign != (site.Sign{}) && !e.Setback.Ordinary
 	switch {
 	case r.state.Binding == Pinned:

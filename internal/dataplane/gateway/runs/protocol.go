@@ -84,6 +84,9 @@ type State struct {
 	Findings []FindingKey `json:"findings,omitempty"`
 	// BudgetRefusals has the first reasons for which Budgets have refused requests of this epx run.
 	BudgetRefusals []BudgetRefusal `json:"budgetRefusals,omitempty"`
+	// Rejections counts the tries to which a site has responded with a block or a server error.
+	Rejections   int64        `json:"rejections,omitzero"`
+	VendorErrors VendorErrors `json:"vendorErrors,omitzero"`
 	// ProxyRefusal is the last refusal of a tunnel, unless its host has responded since.
 	ProxyRefusal ProxyRefusal `json:"proxyRefusal,omitzero"`
 }

@@ -31,6 +31,8 @@ type Run struct {
 	// IsCrawled is nil unless the run has a --budget. It must be set before the first request, and
 	// must not block.
 	IsCrawled func(host string) bool
+	// KeepsRejections says that RejectedResponses is wanted. It must be set before the first request.
+	KeepsRejections bool
 
 	listener Listener
 	// seed is the seed for the hashes of request bodies.
@@ -45,8 +47,9 @@ type Run struct {
 	waitingFor map[string]int64
 	open       overlaps
 	// clients counts the tunnels and plain requests that have been admitted and have not ended.
-	clients int
-	till    money.Till
+	clients  int
+	till     money.Till
+	rejected []RejectedResponse
 }
 
 // New returns a Run that reports the outcomes of its requests to l.

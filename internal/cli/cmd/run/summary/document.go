@@ -30,7 +30,16 @@ const (
 	Succeeded   Outcome = "succeeded"
 )
 
-// Document is the summary for scripts. docs/guides/unattended.md describes its fields.
+// The outcomes of a job's run that has written no summary of its own. Running is never stored.
+const (
+	Killed  Outcome = "killed"
+	Running Outcome = "running"
+)
+
+// KilledCode is the exit code of a Killed run, as a shell reports it after SIGKILL.
+const KilledCode = 128 + 9
+
+// Document is the summary for scripts. The reference of the summary describes its fields.
 type Document struct {
 	Version  int     `json:"version"`
 	Outcome  Outcome `json:"outcome"`
@@ -38,8 +47,10 @@ type Document struct {
 	// CommandExitCode is nil if the command has not started.
 	CommandExitCode *int      `json:"commandExitCode,omitempty"`
 	StartedAt       time.Time `json:"startedAt"`
-	EndedAt         time.Time `json:"endedAt"`
+	EndedAt         time.Time `json:"endedAt,omitzero"`
 	Inspected       bool      `json:"inspected"`
+	// Job is zero without --job.
+	Job Job `json:"job,omitzero"`
 	// Incomplete says that a shared gateway has not reported all requests of the run.
 	Incomplete bool   `json:"incomplete"`
 	Counts     Counts `json:"counts"`
@@ -48,6 +59,9 @@ type Document struct {
 	Cache         gatewayapi.CacheUse   `json:"cache,omitzero"`
 	Findings      []client.SiteFinding  `json:"findings"`
 	ProxyFindings []client.ProxyFinding `json:"proxyFindings"`
+	// Learned has the rates that sites have confirmed during the run, and the proxies that they have
+	// refused.
+	Learned []client.RememberedSite `json:"learned,omitempty"`
 	// Messages are the lines of the summary for people.
 	Messages []string      `json:"messages"`
 	Lost     losses.Report `json:"lost"`
@@ -66,6 +80,8 @@ type Counts struct {
 	Refused      int64 `json:"refused"`
 	Tries        int64 `json:"tries"`
 	BlockedTries int64 `json:"blockedTries"`
+	Rejections   int64 `json:"rejections"`
+	VendorErrors int64 `json:"vendorErrors"`
 	BytesUp      int64 `json:"bytesUp"`
 	BytesDown    int64 `json:"bytesDown"`
 }

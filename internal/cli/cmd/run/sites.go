@@ -1,0 +1,86 @@
+package run
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// mostNamedAddresses bounds the refused addresses in one line. The document has all of them.
+const mostNamedAddresses = 10
+
+// summarizeSites gives each troubled site one cause and one action, and names the refused addresses.
+func summarizeSites(w io.Writer, sites report.TroubledSites, learned []client.RememberedSite, in diagnosis.Installation) {
+	sites = slices.DeleteFunc(sites, func(s diagnosis.Site) bool { return s.Verdict.Cause == "" })
+	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
+		remedy := site.Verdict.Remedy(in, confirmedRate(learned, site.Host))
+		fmt.Fprintln(w, "epx:", output.Printable(remedy.Text, ""))
+		if remedy.Command != "" {
+			fmt.Fprintln(w, "epx:  ", output.Printable(remedy.Command, ""))
+		}
+	}
+	if more := len(sites) - mostSummarizedSites; more > 0 {
+		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "limited, banned or failed")
+	}
+
+	refusing := slices.DeleteFunc(slices.Clone(learned), func(s client.RememberedSite) bool { return len(s.Refused) == 0 })
+	for _, site := range refusing[:min(len(refusing), mostSummarizedSites)] {
+		fmt.Fprintln(w, "epx:", output.Printable(describeRefused(&site), ""))
+	}
+	if more := len(refusing) - mostSummarizedSites; more > 0 {
+		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "refused addresses")
+	}
+}
+
+func confirmedRate(learned []client.RememberedSite, host string) string {
+	for _, site := range learned {
+		if site.Target == host && site.RatePerExit != "" {
+			return site.RatePerExit
+		}
+	}
+	return ""
+}
+
+func describeRefused(site *client.RememberedSite) string {
+	var addresses []string
+	for _, p := range site.Refused[:min(len(site.Refused), mostNamedAddresses)] {
+		addresses = append(addresses, describeAddress(p))
+	}
+	slices.Sort(addresses)
+
+	line := fmt.Sprintf("%s has refused %s: %s",
+		site.Target, output.Counted(len(site.Refused), "address", "addresses"), strings.Join(addresses, ", "))
+	if more := len(site.Refused) - mostNamedAddresses; more > 0 {
+		line += fmt.Sprintf(" and %d more, which -o json lists", more)
+	}
+	return line
+}
+
+// describeAddress returns the address by which a vendor knows the proxy, and the one that the site
+// has seen if that is another.
+func describeAddress(p client.RefusedProxy) string {
+	host, _, _ := net.SplitHostPort(p.Address)
+	if p.ExitAddress == "" || p.ExitAddress == host {
+		return p.Address
+	}
+	return p.Address + " (exit " + p.ExitAddress + ")"
+}
+
+func describeVendorErrors(w io.Writer, seen runs.VendorErrors) {
+	if seen.Count == 0 {
+		return
+	}
+	line := output.Counted(int(seen.Count), "try has", "tries have") + " got an error from a proxy, and not from a site"
+	if seen.Status != 0 {
+		line += fmt.Sprintf(", such as %d", seen.Status)
+	}
+	fmt.Fprintln(w, "epx:", line)
+}

@@ -1,0 +1,139 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// Verdict is what the summary of a finished crawl says about a site: one cause, and one action.
+type Verdict struct {
+	// Cause is a clause about the site. It is empty if other lines of the summary say everything.
+	Cause string
+	// Action is empty if Cause includes it, or if the crawl needs no change.
+	Action string
+	// Finding is the one that Cause describes, or zero.
+	Finding client.SiteFinding
+	// LearnedRate is the rate for each exit at the end of the crawl, or "".
+	LearnedRate string
+}
+
+// causes orders the conclusions by how much of a crawl's trouble they explain. A limit comes before
+// bans, because the summary lists the refused addresses anyway.
+var causes = []gatewayapi.Conclusion{
+	gatewayapi.RejectsCA, gatewayapi.RejectsClient, gatewayapi.Down, gatewayapi.ClientsLeave, gatewayapi.Limits,
+	gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.NoControl, gatewayapi.Testing, gatewayapi.Failing,
+	gatewayapi.Forbids, gatewayapi.Recovered, gatewayapi.Errs,
+}
+
+const (
+	useOtherAddresses = "add other addresses"
+	replaceAddresses  = "replace the refused addresses"
+	fetchAgain        = "fetch any lost URLs again"
+)
+
+var actions = map[gatewayapi.Conclusion]string{
+	gatewayapi.Down:      "run the crawl again once it is back",
+	gatewayapi.Firewalls: replaceAddresses,
+	gatewayapi.Bans:      replaceAddresses,
+	gatewayapi.Testing:   useOtherAddresses,
+	gatewayapi.Failing:   "test the proxies against it with epx check",
+	gatewayapi.Forbids:   "leave those URLs out of the crawl",
+	gatewayapi.Recovered: fetchAgain,
+	gatewayapi.Errs:      fetchAgain,
+}
+
+// otherCauses begin the part of a hedged clause that names further explanations.
+var otherCauses = []string{", unless ", ", but ", ", which the gateway ", ", and the gateway tests ", ", so they may be "}
+
+// verdict takes the description s of the same row.
+func (d describer) verdict(s *Site) Verdict {
+	f, hasFinding := d.leadingFinding()
+	v := Verdict{Finding: f, LearnedRate: d.learnedRate()}
+	refusedGroups := cmp.Or(d.bannedGroups(), d.blockedGroups())
+	// A client that is rejected, or a site that is down, explains the refusal of every exit.
+	explainsGroups := hasFinding && rankOfCause(f) <= slices.Index(causes, gatewayapi.Down)
+
+	switch {
+	case d.concluded(gatewayapi.RuleMatchesAll): // The warning has the cause and the remedy.
+		return Verdict{}
+	case s.ofPlatform != "":
+		return Verdict{Cause: firstClause(s.ofPlatform)}
+	case refusedGroups != "" && !explainsGroups:
+		v = Verdict{Cause: s.Host + " " + refusedGroups, Action: useOtherAddresses}
+	case hasFinding:
+		v.Cause = s.Host + " " + withoutOtherCauses(d.conclusion(f))
+		v.Action = actions[gatewayapi.Conclusion(f.Conclusion)]
+	case s.Behaviour != "":
+		v.Cause = s.Host + " " + withoutOtherCauses(firstClause(s.Behaviour))
+	default:
+		effects := strings.ReplaceAll(strings.ReplaceAll(s.Effects, seeFailedRequests, ""), s.waits, "")
+		if clause := cmp.Or(s.uninspected, firstClause(effects)); clause != "" {
+			v.Cause = s.Host + ": " + clause
+		}
+		return v
+	}
+
+	if mayRefuseHandshake(d.row) {
+		v.Action = "try new addresses, or " + mirror
+	}
+	return v
+}
+
+func rankOfCause(f client.SiteFinding) int {
+	return slices.Index(causes, gatewayapi.Conclusion(f.Conclusion))
+}
+
+func (d describer) leadingFinding() (_ client.SiteFinding, found bool) {
+	findings := slices.DeleteFunc(slices.Clone(d.row.Findings), func(f client.SiteFinding) bool {
+		return rankOfCause(f) < 0 || d.outdated(f) || isAboutPlatform(f)
+	})
+	if len(findings) == 0 {
+		return client.SiteFinding{}, false
+	}
+	return slices.MinFunc(findings, func(a, b client.SiteFinding) int { return cmp.Compare(rankOfCause(a), rankOfCause(b)) }), true
+}
+
+// learnedRate leaves out that of a section or a platform, which no flag could state.
+func (d describer) learnedRate() string {
+	for _, p := range d.row.Pacing {
+		if LearnedRate(p) != "" && p.Section+p.Platform+ownQueue(p) == "" {
+			return p.LearnedPerExit
+		}
+	}
+	return ""
+}
+
+func firstClause(clauses string) string {
+	first, _, _ := strings.Cut(strings.TrimPrefix(clauses, "; "), "; ")
+	return first
+}
+
+func withoutOtherCauses(clause string) string {
+	for _, start := range otherCauses {
+		clause, _, _ = strings.Cut(clause, start)
+	}
+	return clause
+}
+
+// Remedy returns the whole sentence, and the command for its action if there is one. confirmedRate is
+// a client.RememberedSite.RatePerExit, or "".
+func (v Verdict) Remedy(in Installation, confirmedRate string) Remedy {
+	f, rate := v.Finding, cmp.Or(confirmedRate, v.LearnedRate)
+	limitsExits := f.Conclusion == string(gatewayapi.Limits) && !f.Login && f.Section == ""
+	switch {
+	case f.ForbiddenPath != "":
+		remedy := Slowdown(f).Remedy(in)
+		remedy.Text = v.Cause + ". " + remedy.Text
+		return remedy
+	case !limitsExits || rate == "":
+		return Remedy{Text: join(v.Cause, v.Action)}
+	case in.Kind == Run:
+		return Remedy{Text: join(v.Cause, "--rate-per-exit "+rate+" stays below that limit")}
+	}
+	return changeSite(f, in, v.Cause+". To stay below that limit, ",
+		"set spec.rateLimit.perExit to "+rate, "--rate-per-exit "+rate)
+}

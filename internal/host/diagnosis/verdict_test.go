@@ -1,0 +1,36 @@
+package diagnosis
+
+import (
+	"path"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+func TestVerdict_HasOneCauseAndOneAction(t *testing.T) {
+	limit := client.SiteFinding{Conclusion: "limits", Sign: "503", Unsure: true}
+	ban := client.SiteFinding{Conclusion: "bans", Sign: "403", Unsure: true}
+	down := client.SiteFinding{Conclusion: "down", Sign: "503", Seconds: 90, Unsure: true}
+	for _, c := range []struct {
+		findings      []client.SiteFinding
+		confirmedRate string
+		want          string
+	}{
+		{[]client.SiteFinding{ban, limit}, "114/m", "probably limits the rate (503); --rate-per-exit 114/m stays below that limit"},
+		{[]client.SiteFinding{limit}, "", "probably limits the rate (503); --rate-per-exit 130/m stays below that limit"},
+		{[]client.SiteFinding{ban}, "", "probably bans addresses (403); replace the refused addresses"},
+		{[]client.SiteFinding{limit, down}, "", "seems to have been down for 90 s (503); run the crawl again once it is back"},
+		{
+			[]client.SiteFinding{{Conclusion: "limits", Sign: "429", Login: true}}, "114/m",
+			"limits the rate of a login (429), so more exits do not help",
+		},
+	} {
+		row := client.ActivityRow{Key: "shop.example", Findings: c.findings, Pacing: []client.PacedTarget{{LearnedPerExit: "130/m"}}}
+
+		got := Describe(&row, path.Base).Verdict.Remedy(Installation{Kind: Run}, c.confirmedRate)
+
+		if want := (Remedy{Text: "shop.example " + c.want}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
