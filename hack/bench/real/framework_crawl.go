@@ -23,6 +23,9 @@ import (
 // frameworkConcurrency is the number of concurrent requests that docs/guides/scrapy.md recommends.
 const frameworkConcurrency = 16
 
+// limitRecovery is longer than the limit of a row with SecondNight needs to refill its burst.
+const limitRecovery = 10 * time.Second
+
 var (
 	//go:embed framework_scrapy.py
 	scrapyScript string
@@ -32,7 +35,7 @@ var (
 	scrapyPython = flag.String("scrapy-python", "python3", "the Python `program` that has Scrapy")
 )
 
-// framework is a crawler that users run today. Its script reads a job from standard input, and
+// framework is a crawler that users run today. Its script reads its settings from standard input, and
 // prints each page as a response.
 type framework struct {
 	name, interpreter string
@@ -124,6 +127,21 @@ func (c *frameworkCrawl) run(ctx context.Context) error {
 	return errors.Join(c.alive(ctx), os.WriteFile(filepath.Join(c.Logs, "client.log"), log, 0o644))
 }
 
+// runAgain returns the result of the job's next run. It first lets the server's limit recover.
+func (c *frameworkCrawl) runAgain(ctx context.Context) (frameworkResult, error) {
+	select {
+	case <-time.After(limitRecovery):
+	case <-ctx.Done():
+		return frameworkResult{}, ctx.Err()
+	}
+
+	first := c.result
+	err := c.run(ctx)
+	second := c.result
+	second.rejected -= first.rejected // The server's log has both runs.
+	return second, err
+}
+
 func (c *frameworkCrawl) command(ctx context.Context) (*exec.Cmd, error) {
 	paths, err := c.paths()
 	if err != nil {
@@ -154,7 +172,7 @@ func (c *frameworkCrawl) command(ctx context.Context) (*exec.Cmd, error) {
 	if c.Mocks != nil && len(c.gateway) == 0 {
 		settings["timeout"] = c.Mocks.Timeout.Seconds()
 	}
-	job, err := json.Marshal(settings)
+	input, err := json.Marshal(settings)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +180,7 @@ func (c *frameworkCrawl) command(ctx context.Context) (*exec.Cmd, error) {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = c.Dir
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.Dir, "TMPDIR=" + c.Dir}
-	cmd.Stdin = bytes.NewReader(job)
+	cmd.Stdin = bytes.NewReader(input)
 	cmd.WaitDelay = time.Second
 	return cmd, nil
 }
@@ -172,5 +190,9 @@ func (c *frameworkCrawl) gatewayFlags() ([]string, error) {
 	list := filepath.Join(c.Dir, "list.txt")
 	authority := filepath.Join(c.Dir, "site-ca.pem")
 	err := errors.Join(os.WriteFile(list, []byte(strings.Join(c.proxies, "\n")), 0o600), os.WriteFile(authority, c.authority, 0o644))
-	return []string{"--proxies", list, "--site-ca-file", authority}, err
+	flags := []string{"--proxies", list, "--site-ca-file", authority}
+	if c.SecondNight {
+		flags = append(flags, "--job", "bench")
+	}
+	return flags, err
 }

@@ -80,6 +80,13 @@ func newFrameworkPair(sites *siteList, f framework, r row, gateway []string) (fr
 	}, errors.Join(aloneErr, behindErr)
 }
 
+func (c *comparison) addSecondNight(ctx context.Context, crawl *frameworkCrawl) (err error) {
+	if c.secondNight, err = crawl.runAgain(ctx); err != nil {
+		return err
+	}
+	return boundsError(c.name, outOfBounds(c.secondNightFigures()))
+}
+
 // compareInTurn runs one row at a time. Crawlers that are short of CPU time would exceed no rate
 // limit, and would take the same time on both sides.
 func compareInTurn(ctx context.Context, pairs []frameworkPair) (results []comparison, problems error) {
@@ -95,6 +102,9 @@ func compareInTurn(ctx context.Context, pairs []frameworkPair) (results []compar
 			return result.checkRow(r)
 		}
 		err := harness.RunPairs(ctx, 0, []harness.Pair{{Name: name, Ours: pair.behind.run, Peer: pair.alone.run, Report: record}})
+		if err == nil && pair.behind.SecondNight {
+			err = results[len(results)-1].addSecondNight(ctx, pair.behind)
+		}
 		problems = errors.Join(problems, err)
 		if ctx.Err() != nil {
 			break

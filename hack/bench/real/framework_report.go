@@ -45,6 +45,8 @@ func (r frameworkResult) beats(of row) bool {
 type comparison struct {
 	name          string
 	alone, behind frameworkResult
+	// secondNight is zero unless the row has SecondNight.
+	secondNight frameworkResult
 	// rowPages is how many pages the row has.
 	rowPages int
 	// leastSeconds is the least possible time, or 0 if that is not known.
@@ -109,7 +111,19 @@ func (c comparison) figures() []figure {
 	if c.mocked {
 		figures = append(figures, figure{"tunnels", float64(c.behind.tunnels), 0, none})
 	}
+	if c.secondNight.seconds > 0 {
+		figures = append(figures, c.secondNightFigures()...)
+	}
 	return figures
+}
+
+// secondNightFigures bounds the second night by the first: a quarter of its rejections, and 15% more time.
+func (c comparison) secondNightFigures() []figure {
+	return []figure{
+		{"second_night_pages", float64(c.secondNight.pages), float64(c.rowPages), math.Inf(1)},
+		{"second_night_rejected", float64(c.secondNight.rejected), 0, float64(c.behind.rejected) / 4},
+		{"second_night_seconds", c.secondNight.seconds, 0, 1.15 * c.behind.seconds},
+	}
 }
 
 func (c *comparison) add(other comparison) {

@@ -85,6 +85,8 @@ type row struct {
 	// LeastSeconds is the shortest time in which the frameworks' concurrency and the server's limit
 	// allow all pages, or 0 if that is not known.
 	LeastSeconds float64 `yaml:"leastSeconds"`
+	// SecondNight repeats each framework's crawl behind the gateway as the next run of the same job.
+	SecondNight bool `yaml:"secondNight"`
 	// Rotate lets the pool replace banned exits.
 	Rotate bool
 	// Bans says that the server rejects only exits that it has banned, so the pool may replace no
@@ -193,6 +195,8 @@ func (r row) validate(earlier []row) error {
 		return errors.New("mocks needs frameworks and nginx, and no listed")
 	case r.LeastSeconds != 0 && (!r.Frameworks || r.LeastSeconds < 0):
 		return errors.New("leastSeconds needs frameworks, and must not be negative")
+	case r.SecondNight && !r.Frameworks:
+		return errors.New("secondNight needs frameworks")
 	case r.Frameworks && r.setsOwnCrawler():
 		return errors.New("frameworks cannot be combined with client, search, window, hosts, outage, cookie or every")
 	case r.Dead != 0 && (!r.Frameworks || r.Dead < 0 || r.Dead >= r.Listed):

@@ -414,6 +414,7 @@ nginx: {}
 # 39 seconds.
 name: rate_limit
 frameworks: true
+secondNight: true
 leastSeconds: 40
 listed: 10
 pages: 300
