@@ -60,6 +60,11 @@ func fetchLinks(s *setup, form string, m model) {
 	}, forbidden)), m)
 }
 
+// asImages makes the responses static files, which a site may serve to exits that it bans.
+func asImages(s *setup) {
+	s.pageFields = func(*visit) []message.Field { return []message.Field{{Name: "Content-Type", Value: "image/jpeg"}} }
+}
+
 // fetchAlbums crawls an album whose last ten links have lapsed, and then a fresh one.
 func fetchAlbums(t *testing.T, form string, change func(*setup)) {
 	const firstDead, dead, fresh = 10, 10, 20
@@ -94,11 +99,15 @@ func TestLapsedLinksBlockNoExit(t *testing.T) {
 	}
 	for name, change := range map[string]func(*setup){
 		"one proxy": onListOf(1), "a list": onListOf(30),
-		"a vendor":          func(s *setup) { s.vendor, s.members = true, 0 },
-		"eight connections": func(s *setup) { s.clients = 8 },
-		"a session":         func(s *setup) { s.sessions = true },
+		"a list and eight connections": func(s *setup) { onListOf(30)(s); s.clients = 8 },
+		"a vendor":                     func(s *setup) { s.vendor, s.members = true, 0 },
+		"eight connections":            func(s *setup) { s.clients = 8 },
+		"a session":                    func(s *setup) { s.sessions = true },
 	} {
 		t.Run(name, func(t *testing.T) { fetchAlbums(t, linkForms["a token"], change) })
+		t.Run(name+" and images", func(t *testing.T) {
+			fetchAlbums(t, linkForms["a signature"], func(s *setup) { change(s); asImages(s) })
+		})
 	}
 }
 
@@ -111,9 +120,10 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 		change   func(*setup)
 		bounds
 	}{
-		"one of a pool":  {one, linkForms["a signature"], oneClient, bounds{rejected: 30, bought: 1}},
-		"most of a pool": {most, linkForms["a signature"], unchanged, bounds{rejected: 60, bought: 3}},
-		"most of a list": {most, linkForms["a path"], onListOf(4), bounds{rejected: 60}},
+		"one of a pool":               {one, linkForms["a signature"], oneClient, bounds{rejected: 30, bought: 1}},
+		"most of a pool":              {most, linkForms["a signature"], unchanged, bounds{rejected: 60, bought: 3}},
+		"most of a list":              {most, linkForms["a path"], onListOf(4), bounds{rejected: 60}},
+		"most of a pool, with images": {most, linkForms["a signature"], asImages, bounds{rejected: 80, bought: 3}},
 		// A request can meet only banned exits before they are known.
 		"most of a long list": {most, linkForms["a token"], onListOf(30), bounds{lost: 4, rejected: 90}},
 		"most of the sessions": {most, linkForms["a token"], func(s *setup) { s.sessions = true },

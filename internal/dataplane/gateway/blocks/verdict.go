@@ -60,6 +60,7 @@ func (o *observation) decide(r *RejectedTry, ruling rules.Ruling, name string) {
 		Strikes:       strikes,
 		ExtraTries:    allowance.Count(tries, r.Sign),
 		BlamesCookies: ending.Then.BlamesCookies,
+		MayBeDeadLink: view.MayBeDeadLink(),
 	}
 
 	o.site.table.Trace.Verdict(r.Diagnosis, r.Subject())

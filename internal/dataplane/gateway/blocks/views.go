@@ -72,6 +72,7 @@ func (m moment) rejectionView(r *RejectedTry) rules.Rejection {
 		Request:    r.requestView(),
 		Earlier:    r.earlierView(x),
 		URL: rules.URL{
+			IsSigned:          r.Link != ownership.Unsigned,
 			FollowsDeadLink:   r.Link != ownership.Unsigned && s.urls.HasGivenUpInRun(),
 			WasGivenUp:        s.urls.WasGivenUp(url, r.Sign),
 			RetriedInVain:     s.urls.RetriedInVain(url, r.Sign),

@@ -198,7 +198,7 @@ func (s *State) mayExplore(e *Event) bool {
 // not rejected yet (see mayExplore). It does not if the verdict has shown the URL to be the cause.
 func (s *State) explores(e *Event) bool {
 	isUnexplained := e.Verdict != blocks.Forbidden || e.ExitNotCleared && !e.NoSearch
-	return isUnexplained && blocks.MayBeBan(s.blocked.sign) && s.mayExplore(e)
+	return isUnexplained && !e.MayBeDeadLink && blocks.MayBeBan(s.blocked.sign) && s.mayExplore(e)
 }
 
 // exploresAfter reports whether, after a connection that the site may have turned away, the request

@@ -245,12 +245,17 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 
 func (v EndedCheck) wasRefused() bool { return v.Exit.LastSign.Outcome == site.Refused }
 
+// othersServe reports whether the site has served other exits during this exit's run of refusals, and
+// whether refused URLs have worked on a retry.
+func (v EndedCheck) othersServe() bool {
+	return v.KnownOfLast.RetryHelps && v.RefusedInARow < v.NewURLsInARow
+}
+
 // mayHaveLapsed reports whether the refused URLs may be signed links that have lapsed together, as those
 // of one album do. Their exit is then blamed only if refused links work through other exits, which a
 // session cannot try. A longer run may be a ban of every exit, which would cost the whole crawl.
 func (v EndedCheck) mayHaveLapsed() bool {
-	othersServe := v.KnownOfLast.RetryHelps && v.RefusedInARow < v.NewURLsInARow
-	isExplained := othersServe || v.KnownOfLast.MeansLimit || v.Exit.IsOnTrial
+	isExplained := v.othersServe() || v.KnownOfLast.MeansLimit || v.Exit.IsOnTrial
 	return v.IsSigned && model.IsBareRefusal(v.Exit.LastSign) && !v.OwnExit && !isExplained && v.RefusedInARow <= mostMissingInARow
 }
 
@@ -261,6 +266,7 @@ func (v EndedCheck) areTooManyInARow() bool {
 	switch {
 	case v.WasRefusedBefore, v.mayHaveLapsed():
 		return false
+	case v.IsSigned && v.Exit.WasServed && v.othersServe(): // A host that signs its files also guards them.
 	case !v.LacksControl, !v.Exit.HasWorked:
 		return v.NewURLsInARow >= model.URLsWithoutControl
 	case v.KnownOfLast.MeansBadURL && v.Source != model.LastChoice:

@@ -134,6 +134,12 @@ func (a Allowance) Count(tries Tries, sign site.Sign) (extra int) {
 	return extra
 }
 
+// MayBeDeadLink reports whether the request is for a signed link that has more likely lapsed than met
+// only banned exits. A search through all exits would then cost 20 further refusals in vain.
+func (v Rejection) MayBeDeadLink() bool {
+	return v.URL.FollowsDeadLink || v.URL.IsSigned && v.Site.HasServed && !v.Known.RetryHelps
+}
+
 // Frequency says how often the site has just rejected such requests although their URLs work.
 func (v Rejection) Frequency() Frequency {
 	if v.meetsKnownLimit() {

@@ -94,4 +94,6 @@ type Diagnosis struct {
 	// BlamesCookies says that the exit works, and that the request's cookies are a likelier cause
 	// than its URL.
 	BlamesCookies bool
+	// MayBeDeadLink is the result of Rejection.MayBeDeadLink.
+	MayBeDeadLink bool
 }

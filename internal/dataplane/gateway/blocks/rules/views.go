@@ -98,6 +98,8 @@ type EarlierTries struct {
 
 // URL is what the site has done with this URL, and with similar ones.
 type URL struct {
+	// IsSigned says that the URL has credentials of its own.
+	IsSigned bool
 	// FollowsDeadLink says that the URL is signed, and that a refused request has been given up since
 	// the site's last page.
 	FollowsDeadLink bool
