@@ -102,7 +102,8 @@ func (o *UnbanOptions) unban(ctx context.Context) error {
 	ended, wider := compareCooldowns(before, after, o.target)
 	fmt.Fprintf(o.Out, "Ended %s.\n", output.Counted(ended, "cooldown", "cooldowns"))
 	if o.target != "" {
-		fmt.Fprintf(o.Notes, "The gateways also forget the pauses, blocked groups and learned rates of %s.\n", o.target)
+		fmt.Fprintf(o.Notes, "The gateways also forget the pauses, blocked groups and learned rates of %s, "+
+			"and no longer hold requests if it is down.\n", o.target)
 	}
 
 	if wider > 0 {
