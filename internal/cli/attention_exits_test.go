@@ -88,7 +88,7 @@ func TestAttention_ReportedBansOfMostExitsNeedIt(t *testing.T) {
 func TestAttention_ASiteThatRefusesMostExitsNeedsIt(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	r := newJobRig(t, nil)
+	r := newRunRig(t, nil)
 	var list strings.Builder
 	for i := range 10 {
 		fmt.Fprintln(&list, exitWith(t, func(w http.ResponseWriter, r *http.Request) {

@@ -24,7 +24,7 @@ import (
 // costRig has one proxy for --proxy, a shop that counts its pages, and a file with a Budget of five
 // pages at a price of 1 for each request. The period is a month, so that a test rarely meets its end.
 type costRig struct {
-	*jobRig
+	*runRig
 	pages atomic.Int64
 	// proxy, price and budget are flags.
 	proxy, price, budget []string
@@ -40,7 +40,7 @@ func newCostRig(t *testing.T) *costRig {
 	t.Parallel()
 
 	r := &costRig{price: []string{"--price-per-request=1"}}
-	r.jobRig = newJobRig(t, map[string]http.HandlerFunc{
+	r.runRig = newRunRig(t, map[string]http.HandlerFunc{
 		"shop.test": func(http.ResponseWriter, *http.Request) { r.pages.Add(1) },
 	})
 	r.env = []string{"XDG_STATE_HOME=" + filepath.Join(r.dir, "state")}

@@ -55,7 +55,7 @@ func exitWith(t *testing.T, handler http.HandlerFunc) string {
 func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	r := newJobRig(t, nil)
+	r := newRunRig(t, nil)
 	plain := writeFile(t, r.dir, "plain.txt",
 		strings.Join([]string{exitIn(t, "DE", 1), exitIn(t, "NL", 2), exitIn(t, "DE", 3), exitIn(t, "XX", 4)}, "\n"))
 	stated := writeFile(t, r.dir, "stated.csv",
@@ -129,7 +129,7 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 func TestRun_SaysHowManyProxiesHaveNoCountryAndWhy(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	r := newJobRig(t, nil)
+	r := newRunRig(t, nil)
 	var connections atomic.Int32
 	rotating := exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "ip=198.51.100.%d\nloc=DE\n", connections.Add(1))
@@ -175,7 +175,7 @@ func TestRun_SaysHowManyProxiesHaveNoCountryAndWhy(t *testing.T) {
 func TestServe_SaysWhatSaveAndATokenLeaveOut(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	r := newJobRig(t, nil)
+	r := newRunRig(t, nil)
 	r.env = append(r.env, "EGRESS_VIA_CREDENTIALS=me:zzz")
 
 	// The only entry is on loopback, so the --via proxy gets no connection.
@@ -211,7 +211,7 @@ func TestServe_SaysWhatSaveAndATokenLeaveOut(t *testing.T) {
 func TestRun_ReportsAFailingViaWhileItWaitsForProxies(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	r := newJobRig(t, nil)
+	r := newRunRig(t, nil)
 	entry, via := exitIn(t, "DE", 1), servers.Listen(t, servers.AnyPort)
 	var accepts atomic.Bool
 	servers.Proxy(t, via, forwardproxy.Config{

@@ -25,7 +25,7 @@ func curlAs(t *testing.T, uid uint32, proxy string) string {
 }
 
 // startPrinting starts epx until the test ends, and returns a function that reads its next line.
-func (r *jobRig) startPrinting(t *testing.T, args ...string) (nextLine func() string) {
+func (r *runRig) startPrinting(t *testing.T, args ...string) (nextLine func() string) {
 	cmd := r.epx(t.Context(), args...)
 	cmd.Stderr = t.Output()
 	in, _ := cmd.StdinPipe()

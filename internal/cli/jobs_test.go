@@ -34,7 +34,7 @@ const blockPage = "<html><title>No robots</title>Go away.</html>"
 
 // jobs runs the job named shop, whose state lasts for the whole test.
 type jobs struct {
-	*jobRig
+	*runRig
 	t     *testing.T
 	state string
 }
@@ -43,7 +43,7 @@ type jobs struct {
 func newJobs(t *testing.T) *jobs {
 	tier.Standard(t)
 	t.Parallel()
-	j := &jobs{t: t, state: t.TempDir(), jobRig: newJobRig(t, map[string]http.HandlerFunc{
+	j := &jobs{t: t, state: t.TempDir(), runRig: newRunRig(t, map[string]http.HandlerFunc{
 		"shop.test": func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "the page ", r.URL.Path) },
 		"one-try.test": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Encoding", "gzip")
@@ -61,7 +61,7 @@ func (j *jobs) flags(more ...string) []string {
 	return slices.Concat(j.inputs, []string{"--attr", "plan=free", "--job", "shop"}, more)
 }
 
-func (j *jobs) crawl(pages int, flags ...string) job {
+func (j *jobs) crawl(pages int, flags ...string) finishedRun {
 	return j.run(j.t, fmt.Sprintf("curl -s 'https://shop.test/[1-%d]' >/dev/null", pages), j.flags(flags...)...)
 }
 
@@ -82,7 +82,7 @@ func (j *jobs) runs() (runs []summary.Document) {
 	return runs
 }
 
-func wantRun(t *testing.T, got job, code int, notes ...string) {
+func wantRun(t *testing.T, got finishedRun, code int, notes ...string) {
 	t.Helper()
 	for _, note := range append(notes, "") {
 		if got.ExitCode != code || !strings.Contains(got.notes, note) {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestPartialList_IsUsedOnlyByCommandsThatPruneNothing(t *testing.T) {
-	r := newJobRig(t, nil)
+	r := newRunRig(t, nil)
 	isolate(t)
 	for _, paging := range []string{`"total": 900`, `"page": 1, "total_pages": 2`} {
 		vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -86,7 +86,7 @@ func TestRefusal_CheckQuotesTheVendorWithoutThePassword(t *testing.T) {
 func TestRefusal_RunQuotesTheVendorWithoutThePassword(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	rig := newJobRig(t, nil)
+	rig := newRunRig(t, nil)
 	working := strings.TrimPrefix(servers.Site(t, servers.AnyPort, func(http.ResponseWriter, *http.Request) {}), "http://")
 	// The command ends once the API, which epx serve has too, shows the failure. Without a request,
 	// there would be no summary.
@@ -133,7 +133,7 @@ func TestRefusal_AVendorThatForbidsASiteIsNamedAndNotQuoted(t *testing.T) {
 		}
 	})
 	vendor.Start()
-	rig := newJobRig(t, nil)
+	rig := newRunRig(t, nil)
 	objects := writeFile(t, rig.dir, "vendor.yaml", fmt.Sprintf(forbiddingVendor, servers.Port(vendor.Listener)))
 
 	const script = `curl -s -o /dev/null http://bank.test/zzz
@@ -177,7 +177,7 @@ func TestRefusal_RunNamesASiteThatTheProxiesRefuse(t *testing.T) {
 
 		// The request may wait for another exit, so the client gives up soon after the refusal.
 		script := `until curl -s -m 1 https://shop.test/; curl -s --noproxy '*' ` + vendor + `/refusals | grep -q '[1-9]'; do :; done`
-		out, err := newJobRig(t, nil).epx(t.Context(), "run", "--proxies", list, "--probe-url=http://probe.test/",
+		out, err := newRunRig(t, nil).epx(t.Context(), "run", "--proxies", list, "--probe-url=http://probe.test/",
 			"--", "sh", "-c", script).CombinedOutput()
 
 		want := fmt.Sprintf("epx: the proxies refuse shop.test with status %d; epx check LIST https://shop.test/ shows", status)

@@ -72,8 +72,8 @@ func TestRun_RefusesBudgetsOnlyIfNoneCoversAProxy(t *testing.T) {
 }
 
 // limitsRig has a shop, and a site whose response never ends.
-func limitsRig(t *testing.T) *jobRig {
-	return newJobRig(t, map[string]http.HandlerFunc{
+func limitsRig(t *testing.T) *runRig {
+	return newRunRig(t, map[string]http.HandlerFunc{
 		"shop.test": respondWithStatus, "store.test": respondWithStatus,
 		"search.test": func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 100<<10)) },
 		"endless.test": func(w http.ResponseWriter, _ *http.Request) {

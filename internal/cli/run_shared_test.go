@@ -19,8 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// plainRun runs a script without the flags of a job.
-func (r *jobRig) plainRun(t *testing.T, script string, flags ...string) (code int, stdout, notes string) {
+// plainRun runs a script without the flags of an unattended run.
+func (r *runRig) plainRun(t *testing.T, script string, flags ...string) (code int, stdout, notes string) {
 	cmd := r.epx(t.Context(), slices.Concat([]string{"run"}, flags, []string{"--", "sh", "-c", script})...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
@@ -28,8 +28,8 @@ func (r *jobRig) plainRun(t *testing.T, script string, flags ...string) (code in
 	return cmd.ProcessState.ExitCode(), string(out), stderr.String()
 }
 
-// plainRunTests returns the tests of runs that are no jobs. The rig must serve.
-func plainRunTests(r *jobRig) map[string]func(*testing.T) {
+// plainRunTests returns the tests of runs that are not unattended. The rig must serve.
+func plainRunTests(r *runRig) map[string]func(*testing.T) {
 	return map[string]func(*testing.T){
 		"a plain run has a summary, and keeps the command's output and exit code": func(t *testing.T) {
 			const script = `curl -s 'https://shop.test/{,?status=401}'; [ "${https_proxy##*@}" = "$(epx url | sed 's/.*@//')" ] && echo no port; exit 9`
@@ -38,8 +38,8 @@ func plainRunTests(r *jobRig) map[string]func(*testing.T) {
 				t.Errorf("the exit code is %d, the output is %q, and the notes are\n%s", code, stdout, notes)
 			}
 		},
-		"a plain run in a job counts for that job": func(t *testing.T) {
-			jobCase{
+		"a plain run in another run counts for that one": func(t *testing.T) {
+			runCase{
 				script: "epx run --inspect -- curl -s https://shop.test/", flags: "--max-lost 0", counts: "1 0 0",
 			}.check(t, r)
 		},
@@ -84,7 +84,7 @@ func TestRun_GoesOnWithoutASummaryIfTheGatewayCannotReport(t *testing.T) {
 			fmt.Fprintf(w, `{"url": "http://%s", "username": "u", "password": "p", "caCertificate": %q}`, gateway.Addr(), certificate)
 		}))
 		t.Cleanup(api.Close)
-		r := newJobRig(t, nil)
+		r := newRunRig(t, nil)
 		r.env = []string{"EGRESS_API=" + api.URL}
 
 		code, stdout, notes := r.plainRun(t, `echo "$EGRESS_GATEWAY"; exit 9`, "--inspect", "--allow-direct")
@@ -92,7 +92,7 @@ func TestRun_GoesOnWithoutASummaryIfTheGatewayCannotReport(t *testing.T) {
 			t.Errorf("after %s, the exit code is %d, the output is %q, and the notes are\n%s", response, code, stdout, notes)
 		}
 		if code, _, notes := r.plainRun(t, "true", "--inspect", "--max-lost=0"); code != exit.Invalid && code != exit.Unreachable {
-			t.Errorf("after %s, a job has the exit code %d, and the notes are\n%s", response, code, notes)
+			t.Errorf("after %s, an unattended run has the exit code %d, and the notes are\n%s", response, code, notes)
 		}
 	}
 }

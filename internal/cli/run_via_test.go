@@ -23,7 +23,7 @@ func TestRun_ReportsAFailingViaProxyOnce(t *testing.T) {
 	})
 
 	// Only the --via proxy is told this address. An entry on loopback would bypass it.
-	j := newJobRig(t, nil).run(t, "true", "--via", via, "--proxy", "192.0.2.1:8080", "--probe-url=http://probe.test/")
+	j := newRunRig(t, nil).run(t, "true", "--via", via, "--proxy", "192.0.2.1:8080", "--probe-url=http://probe.test/")
 
 	const message = "offers only NTLM"
 	inSummary := strings.Join(j.Messages, "\n")

@@ -20,8 +20,8 @@ const listedPassword = "the-vendors-password-1"
 
 // newVendorRig returns a rig with three proxies that have a password, and that answer every plain
 // request themselves.
-func newVendorRig(t *testing.T) *jobRig {
-	r := newJobRig(t, nil)
+func newVendorRig(t *testing.T) *runRig {
+	r := newRunRig(t, nil)
 	var list strings.Builder
 	for range 3 {
 		vendor := servers.Site(t, servers.AnyPort, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "the page") })
@@ -32,7 +32,7 @@ func newVendorRig(t *testing.T) *jobRig {
 }
 
 // output returns the results of a command that must succeed.
-func (r *jobRig) output(t *testing.T, line string) string {
+func (r *runRig) output(t *testing.T, line string) string {
 	t.Helper()
 	cmd := r.epx(t.Context(), strings.Fields(line)...)
 	cmd.Stderr = t.Output()
@@ -44,7 +44,7 @@ func (r *jobRig) output(t *testing.T, line string) string {
 }
 
 // apiAs returns a function that sends "METHOD /path" with the token of a principal.
-func (r *jobRig) apiAs(t *testing.T, name string) func(request string) (status int, body string) {
+func (r *runRig) apiAs(t *testing.T, name string) func(request string) (status int, body string) {
 	var env map[string]string
 	if err := json.Unmarshal([]byte(r.output(t, "env -o json --as "+name)), &env); err != nil {
 		t.Fatal(err)

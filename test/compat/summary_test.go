@@ -129,7 +129,7 @@ func TestSummary_WriteSample(t *testing.T) {
 	must(t, os.Chmod(file, 0o644))
 }
 
-// A scheduled job finds the summary of its last run in the file, and epx run replaces only a file
+// A scheduled crawl finds the summary of its last run in the file, and epx run replaces only a file
 // that it recognizes as a summary.
 func TestSummary_OfEveryReleaseIsRecognized(t *testing.T) {
 	eachRelease(t, "summary.json", func(t *testing.T, r release) {
@@ -137,7 +137,7 @@ func TestSummary_OfEveryReleaseIsRecognized(t *testing.T) {
 	})
 }
 
-// The script of a scheduled job reads the new summary in the same way as the old one.
+// The script of a scheduled crawl reads the new summary in the same way as the old one.
 func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
 	tier.Standard(t)
 	const newest = release("testdata/stored/dccc6e0e")

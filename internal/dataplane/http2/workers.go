@@ -47,47 +47,47 @@ func (w *Workers) endIdleLocked() {
 		w.expiry.Stop()
 		w.expiry = nil
 	}
-	for _, jobs := range w.idle {
-		close(jobs)
+	for _, tasks := range w.idle {
+		close(tasks)
 	}
 	w.idle = nil
 }
 
-// start runs job in the background.
-func (w *Workers) start(job func()) {
+// start runs task in the background.
+func (w *Workers) start(task func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
 	last := len(w.idle) - 1
 	if last < 0 {
-		go w.work(job)
+		go w.work(task)
 		return
 	}
-	w.idle[last] <- job
+	w.idle[last] <- task
 	w.idle = w.idle[:last]
 }
 
-func (w *Workers) work(job func()) {
-	jobs := make(chan func(), 1)
-	for ; job != nil; job = <-jobs {
+func (w *Workers) work(task func()) {
+	tasks := make(chan func(), 1)
+	for ; task != nil; task = <-tasks {
 		wire.GrowStack() // the garbage collector shrinks the stack of a goroutine that waits
-		job()
-		w.park(jobs)
+		task()
+		w.park(tasks)
 	}
 }
 
 // park adds a worker's channel to the idle list, where start finds it. It closes the channel
 // instead if no more goroutines should wait.
-func (w *Workers) park(jobs chan func()) {
+func (w *Workers) park(tasks chan func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
 	if w.stopped || len(w.idle) == maxIdleWorkers {
-		close(jobs)
+		close(tasks)
 		return
 	}
 
-	w.idle = append(w.idle, jobs)
+	w.idle = append(w.idle, tasks)
 	if w.expiry == nil {
 		w.expiry = time.AfterFunc(maxIdleTime, w.endIdle)
 	}

@@ -55,7 +55,7 @@ func BenchmarkDueProbe(b *testing.B) {
 			for prober.count.Load() < int64(b.N) {
 				clock.Step(step)
 				e.startDueProbes(b.Context())
-				e.jobs.Wait()
+				e.tasks.Wait()
 			}
 			b.StopTimer()
 			b.ReportMetric(float64(after-before)/float64(n), "B/target")

@@ -11,7 +11,7 @@ import (
 // probeAndConfirm makes one probe. If that shows a country at a new address, further connections check
 // that they show the same address, because the endpoint may rotate without saying so. They are made
 // at once, so that the first Healthy verdict has the country, and share one timeout.
-func (e *Engine) probeAndConfirm(ctx context.Context, j *job, t Target) Result {
+func (e *Engine) probeAndConfirm(ctx context.Context, j *task, t Target) Result {
 	r := e.probeOnce(ctx, j, t)
 	if r.Country == "" || r.Exit == "" || !j.exits.needsCheck(r.Exit) {
 		return r

@@ -13,14 +13,14 @@ import (
 // startProbe starts the due probe of st, or returns false if its worker pool is full. No probe is
 // dropped: a probe without a slot stays due, and the most overdue starts first.
 func (e *Engine) startProbe(ctx context.Context, st *state, pool poolID, now time.Duration) bool {
-	j := &job{st: st, proxy: st.proxy, due: st.next, began: now, pool: pool, exits: st.country.exits}
+	j := &task{st: st, proxy: st.proxy, due: st.next, began: now, pool: pool, exits: st.country.exits}
 	if !e.workers.enter(j) {
 		return false
 	}
 
 	st.running, st.began, st.next = j, now, never
 	e.unpause(st, now)
-	e.jobs.Go(func() {
+	e.tasks.Go(func() {
 		r, rotated := e.probe(ctx, j)
 		e.finishProbe(ctx, j, r, rotated)
 	})
@@ -29,7 +29,7 @@ func (e *Engine) startProbe(ctx context.Context, st *state, pool poolID, now tim
 
 // finishProbe handles the result of j. rotated says whether the probe used the credentials that the
 // proxy is being rotated to.
-func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool) {
+func (e *Engine) finishProbe(ctx context.Context, j *task, r Result, rotated bool) {
 	e.mu.Lock()
 	e.workers.leave(j)
 	var told []types.NamespacedName

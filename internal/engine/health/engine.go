@@ -19,8 +19,8 @@ type Engine struct {
 	// base is the origin of all scheduling times.
 	base time.Time
 	// wake ends the sleep of the scheduling loop early.
-	wake chan struct{}
-	jobs sync.WaitGroup
+	wake  chan struct{}
+	tasks sync.WaitGroup
 	// syncedAt is nil until the initial state of the fleet has been loaded.
 	syncedAt atomic.Pointer[time.Time]
 
@@ -84,13 +84,13 @@ func (e *Engine) Start(ctx context.Context) error {
 	if again {
 		return errors.New("health engine: started twice")
 	}
-	defer e.jobs.Wait()
+	defer e.tasks.Wait()
 	w := e.opts.Store.Watch()
 	defer e.opts.Store.Stop(w)
 	e.takeIn(w.Take(), true)
 
 	if e.opts.JudgeURL != "" {
-		e.jobs.Go(func() { e.pollControlURL(ctx) })
+		e.tasks.Go(func() { e.pollControlURL(ctx) })
 	}
 	timer := e.opts.Clock.NewTimer(e.startDueProbes(ctx))
 	defer timer.Stop()

@@ -59,7 +59,7 @@ type state struct {
 	// bootDeadline is when the time for the first boot of the proxy's instance ends.
 	bootDeadline time.Duration
 	// running is the current probe. The results of earlier probes are dropped.
-	running *job
+	running *task
 	// paused says that the last probe that was due has been skipped, because a Budget is spent.
 	paused bool
 	// targetChanged says that no probe has succeeded since the health check was changed.

@@ -189,7 +189,7 @@ func TestBothCredentialsHaveTheWholeTimeOut(t *testing.T) {
 	for takes, want := range map[string]bool{"new": true, "old": false} {
 		p := &slowProxy{takes: takes, given: make(chan time.Duration, 2), met: make(chan struct{})}
 		e := &Engine{opts: Options{Meter: noMeter{}, Prober: p}}
-		r, rotated := e.probe(t.Context(), &job{proxy: proxy("a", func(p *fleet.Proxy) {
+		r, rotated := e.probe(t.Context(), &task{proxy: proxy("a", func(p *fleet.Proxy) {
 			p.Probe.Timeout = timeout
 			p.Credentials, p.Next = &provider.Credentials{Username: "old"}, &provider.Credentials{Username: "new"}
 		})})

@@ -23,7 +23,7 @@ const (
 // probe runs the probe of j. During a rotation of credentials it tries the new and the old
 // credentials concurrently, because a slow proxy needs the whole timeout for each. rotated is true
 // if the new credentials work. Otherwise r is the result with the old credentials.
-func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
+func (e *Engine) probe(ctx context.Context, j *task) (r Result, rotated bool) {
 	t := TargetOf(j.proxy)
 	t.Due = e.base.Add(j.due)
 	if j.proxy.Next == nil {
@@ -43,7 +43,7 @@ func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 	return r, true
 }
 
-func (e *Engine) probeOnce(ctx context.Context, j *job, t Target) Result {
+func (e *Engine) probeOnce(ctx context.Context, j *task, t Target) Result {
 	r := e.opts.Prober.Probe(ctx, t)
 	e.opts.Meter.Charge(j.proxy, money.Traffic{Bytes: r.Bytes, Requests: r.Requests})
 	return r
@@ -52,7 +52,7 @@ func (e *Engine) probeOnce(ctx context.Context, j *job, t Target) Result {
 // rotate activates the new credentials of st once they have worked, or when the old ones have run
 // out of time. It returns false if the result must be dropped, because the credentials have changed
 // again since the probe began.
-func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
+func (e *Engine) rotate(st *state, j *task, r Result, rotated bool) bool {
 	next := st.proxy.Next
 	switch {
 	case rotated && (next == nil || j.proxy.Next.Revision != next.Revision):

@@ -25,8 +25,8 @@ const (
 	poolCount
 )
 
-// job is one running probe.
-type job struct {
+// task is one running probe.
+type task struct {
 	st *state
 	// proxy is the snapshot that is probed. The state may have a later snapshot when the result arrives.
 	proxy *fleet.Proxy
@@ -60,7 +60,7 @@ func newWorkerPools(fastCap, slowCap int) *workerPools {
 }
 
 // enter gives j a slot in its worker pool, or returns false if the pool is full.
-func (w *workerPools) enter(j *job) bool {
+func (w *workerPools) enter(j *task) bool {
 	switch j.pool {
 	case fast:
 		if w.inUse[fast] >= w.fastCap && !w.move(j.began, yieldAge) {
@@ -78,7 +78,7 @@ func (w *workerPools) enter(j *job) bool {
 }
 
 // leave gives the slot of j back.
-func (w *workerPools) leave(j *job) {
+func (w *workerPools) leave(j *task) {
 	w.inUse[j.pool]--
 	if j.young != nil {
 		w.young.Remove(j.young)
@@ -93,13 +93,13 @@ func (w *workerPools) age(now time.Duration) {
 	}
 }
 
-// oldest returns the oldest job of the fast pool, nil when there is none.
-func (w *workerPools) oldest() *job {
+// oldest returns the oldest task of the fast pool, nil when there is none.
+func (w *workerPools) oldest() *task {
 	front := w.young.Front()
 	if front == nil {
 		return nil
 	}
-	return front.Value.(*job) //nolint:forcetypeassert // enter puts nothing else in
+	return front.Value.(*task) //nolint:forcetypeassert // enter puts nothing else in
 }
 
 // move transfers the oldest probe in the fast worker pool to the slow pool, if the probe has run

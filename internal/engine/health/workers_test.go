@@ -18,8 +18,8 @@ import (
 
 func TestLongRunningProbesMoveToTheSlowWorkerPool(t *testing.T) {
 	w := newWorkerPools(2, 4)
-	enter := func(pool poolID, at time.Duration) (*job, bool) {
-		j := &job{pool: pool, began: at}
+	enter := func(pool poolID, at time.Duration) (*task, bool) {
+		j := &task{pool: pool, began: at}
 		return j, w.enter(j)
 	}
 	a, _ := enter(fast, 0)

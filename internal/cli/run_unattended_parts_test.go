@@ -5,8 +5,8 @@ package cli
 import "github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 
 // partCases returns crawls whose losses are no whole pages.
-func partCases() map[string]jobCase {
-	return map[string]jobCase{
+func partCases() map[string]runCase {
+	return map[string]runCase{
 		"a rejected POST": {
 			script: "curl -s -d a=1 'https://one-try.test/form?status=429'", counts: "0 1 0",
 			flags: "--max-lost 0", code: exit.TooManyLost,

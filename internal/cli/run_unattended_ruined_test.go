@@ -52,9 +52,9 @@ grep -q '` + pattern + `' $d/out; kill $!; wait`
 }
 
 // ruinedCases returns crawls that lose no URL and are still ruined, and good ones that resemble them.
-func ruinedCases() map[string]jobCase {
+func ruinedCases() map[string]runCase {
 	const lost, noPage = exit.TooManyLost, "has got 0 pages through the gateway"
-	return map[string]jobCase{
+	return map[string]runCase{
 		"no request": {
 			script: "true", flags: "--max-lost 0", code: lost, counts: "0 0 0",
 			says: "(?s)without using the gateway.*" + noPage + ".*--min-pages 0",

@@ -3,8 +3,8 @@
 package cli
 
 // serviceCases returns crawls that also use a service of their own.
-func serviceCases() map[string]jobCase {
-	return map[string]jobCase{
+func serviceCases() map[string]runCase {
+	return map[string]runCase{
 		"a host that has got only uploads": {
 			script: "curl -s https://shop.test/; curl -s -d a=1 https://shop.test/; curl -s -X PUT -d items https://store.test/feed",
 			counts: "3 0 0", says: "epx: store.test has got only uploads.*NO_PROXY",

@@ -22,8 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// jobCase is a crawl, and what epx must make of it with either kind of gateway.
-type jobCase struct {
+// runCase is a crawl, and what epx must make of it with either kind of gateway.
+type runCase struct {
 	script, flags string
 	// plan selects the proxy, and is free if it is empty.
 	plan string
@@ -33,7 +33,7 @@ type jobCase struct {
 	counts, says string
 }
 
-func (c jobCase) check(t *testing.T, r *jobRig, gateway ...string) {
+func (c runCase) check(t *testing.T, r *runRig, gateway ...string) {
 	j := r.run(t, c.script,
 		slices.Concat(strings.Fields(c.flags), []string{"--attr", "plan=" + cmp.Or(c.plan, "free")}, gateway)...)
 	counts := fmt.Sprint(j.Counts.Pages, j.Lost.Count, j.Lost.Other.Count)
@@ -75,7 +75,7 @@ func captchaSite() http.HandlerFunc {
 	}
 }
 
-func jobSites() map[string]http.HandlerFunc {
+func runSites() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"shop.test": respondWithStatus, "one-try.test": respondWithStatus, "captcha.test": captchaSite(),
 		"api.test": func(w http.ResponseWriter, r *http.Request) {
@@ -105,9 +105,9 @@ exec python3 -c 'import requests
 with requests.Session() as s: [s.post("https://api.test/", data={"page": n}) for n in range(40)]'
 for n in $(seq 0 39); do curl -s -H 'Transfer-Encoding: chunked' -d page=$n https://api.test/; done`
 
-func jobCases() map[string]jobCase {
+func runCases() map[string]runCase {
 	const lost = exit.TooManyLost
-	return map[string]jobCase{
+	return map[string]runCase{
 		"a rejected CA": {
 			script: "env -u SSL_CERT_FILE -u CURL_CA_BUNDLE curl -s 'https://shop.test/[1-3]'; true",
 			flags:  "--max-lost 0",
@@ -172,7 +172,7 @@ func jobCases() map[string]jobCase {
 }
 
 // withEitherGateway returns two tests for each case. The rig must serve.
-func withEitherGateway(r *jobRig, cases map[string]jobCase) map[string]func(*testing.T) {
+func withEitherGateway(r *runRig, cases map[string]runCase) map[string]func(*testing.T) {
 	tests := map[string]func(*testing.T){}
 	for name, c := range cases {
 		tests[name+", own gateway"] = func(t *testing.T) { c.check(t, r, r.inputs...) }
@@ -182,11 +182,11 @@ func withEitherGateway(r *jobRig, cases map[string]jobCase) map[string]func(*tes
 }
 
 //nolint:tparallel // together runs the subtests at the same time, and the last one kills the gateway.
-func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
+func TestRunUnattended_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	sites := jobSites()
-	// Both jobs have begun before either gets a page.
+	sites := runSites()
+	// Both runs have begun before either gets a page.
 	var bothBegun sync.WaitGroup
 	bothBegun.Add(2)
 	sites["budget.test"] = func(w http.ResponseWriter, r *http.Request) {
@@ -195,9 +195,9 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 			bothBegun.Wait()
 		}
 	}
-	r := newJobRig(t, sites)
+	r := newRunRig(t, sites)
 	serve := r.serve(t)
-	tests := withEitherGateway(r, jobCases())
+	tests := withEitherGateway(r, runCases())
 	maps.Copy(tests, withEitherGateway(r, redirectCases()))
 	maps.Copy(tests, withEitherGateway(r, ruinedCases()))
 	maps.Copy(tests, withEitherGateway(r, partCases()))
@@ -208,10 +208,10 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 			return strings.HasSuffix(name, "own gateway") && !strings.HasPrefix(name, "no proxy password")
 		})
 	}
-	tests["two jobs share a Budget and have their own losses"] = func(t *testing.T) { checkTwoJobs(t, r) }
+	tests["two runs share a Budget and have their own losses"] = func(t *testing.T) { checkTwoRuns(t, r) }
 	tests["a guest's 401 can be accepted"] = func(t *testing.T) { checkAdviceFor401(t, r) }
 	tests["epx url in the command belongs to the run"] = func(t *testing.T) {
-		jobCase{
+		runCase{
 			script: `curl -s -x "$(epx url --inspect --attr plan=free)" 'https://shop.test/?status=401'`,
 			flags:  "--max-lost 0", code: exit.TooManyLost, counts: "0 1 0",
 		}.check(t, r)
@@ -250,37 +250,37 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	})
 }
 
-// checkTwoJobs asks for 8 pages in each job, under a Budget for 10.
-func checkTwoJobs(t *testing.T, r *jobRig) {
-	var jobs [2]job
+// checkTwoRuns asks for 8 pages in each run, under a Budget for 10.
+func checkTwoRuns(t *testing.T, r *runRig) {
+	var runs [2]finishedRun
 	crawl := func(i int) func(*testing.T) {
 		return func(t *testing.T) {
-			jobs[i] = r.run(t, fmt.Sprintf("curl -s 'https://budget.test/job-%d/[1-8]'", i),
+			runs[i] = r.run(t, fmt.Sprintf("curl -s 'https://budget.test/run-%d/[1-8]'", i),
 				"--attr", "plan=capped", "--max-lost", "0")
 		}
 	}
 	together(t, map[string]func(*testing.T){"first": crawl(0), "second": crawl(1)})
-	if pages := jobs[0].Counts.Pages + jobs[1].Counts.Pages; pages != 10 {
-		t.Errorf("the jobs have got %d pages under one Budget for 10", pages)
+	if pages := runs[0].Counts.Pages + runs[1].Counts.Pages; pages != 10 {
+		t.Errorf("the runs have got %d pages under one Budget for 10", pages)
 	}
 
-	for i, j := range jobs {
+	for i, j := range runs {
 		var want, got []string
 		for n := j.Counts.Pages + 1; n <= 8; n++ {
-			want = append(want, fmt.Sprintf("https://budget.test/job-%d/%d budget_exhausted", i, n))
+			want = append(want, fmt.Sprintf("https://budget.test/run-%d/%d budget_exhausted", i, n))
 		}
 
 		for _, loss := range j.Lost.URLs {
 			got = append(got, loss.URL+" "+loss.Error)
 		}
 		if len(want) > 0 && !strings.Contains(j.notes, "the Budget default/capped is spent; it refills at 2") {
-			t.Errorf("job %d does not name the Budget: %v", i, j)
+			t.Errorf("run %d does not name the Budget: %v", i, j)
 		}
 
 		countsOwn := j.Counts.Requests == 8 && j.Cost == fmt.Sprint(j.Counts.Pages) &&
 			j.Counts.BytesDown > 0 && len(j.Findings) == 0
 		if !slices.Equal(got, want) || !countsOwn || (j.ExitCode == exit.TooManyLost) != (len(want) > 0) {
-			t.Errorf("job %d should have lost %q: %v", i, want, j)
+			t.Errorf("run %d should have lost %q: %v", i, want, j)
 		}
 	}
 }
@@ -310,7 +310,7 @@ func pageWith(html string) http.HandlerFunc {
 	}
 }
 
-func TestRunJob_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
+func TestRunUnattended_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
 	tier.Full(t, "it starts Chromium many times")
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Skip("chromium is not installed; run hack/install docs")
@@ -321,14 +321,14 @@ func TestRunJob_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
 		fmt.Fprintf(&scripts, `<script src="/%d.js"></script>`, n)
 	}
 
-	r := newJobRig(t, map[string]http.HandlerFunc{
+	r := newRunRig(t, map[string]http.HandlerFunc{
 		"one-try.test":      pageWith(`<script src="/app.js"></script>`),
 		"shop.one-try.test": pageWith(scripts.String()),
 		"news.test":         pageWith(`<script src="https://dead.test/track.js"></script><script>let x = new XMLHttpRequest(); x.open("GET", "/api", false); x.send()</script>`),
 	})
 	r.serve(t)
 
-	for name, test := range withEitherGateway(r, map[string]jobCase{
+	for name, test := range withEitherGateway(r, map[string]runCase{
 		"three of six documents": {
 			script: browse("$(seq -f 'https://shop.one-try.test/%g' 3) $(seq -f 'https://shop.one-try.test/%g?status=403' 3)"),
 			flags:  "--forward --max-lost 5%",
@@ -351,7 +351,7 @@ func TestRunJob_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
 func TestRun_SaysThatItDoesNotUseAnInheritedProxy(t *testing.T) {
 	tier.Full(t, "epx waits for 20 seconds for a proxy")
 	t.Parallel()
-	cmd := newJobRig(t, nil).epx(t.Context(), "run", "--proxy", "127.0.0.1:1",
+	cmd := newRunRig(t, nil).epx(t.Context(), "run", "--proxy", "127.0.0.1:1",
 		"--probe-url", "http://probe.test/", "--", "true")
 	cmd.Env = append(cmd.Env, "https_proxy=http://joe:zzz@127.0.0.1:1")
 	out, _ := cmd.CombinedOutput()

@@ -24,7 +24,7 @@ import (
 )
 
 // must runs a command of epx, and returns its standard output.
-func (r *jobRig) must(t *testing.T, args ...string) []byte {
+func (r *runRig) must(t *testing.T, args ...string) []byte {
 	t.Helper()
 	cmd := r.epx(t.Context(), args...)
 	cmd.Stderr = t.Output()
@@ -52,10 +52,10 @@ func (c *catalogue) serve(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "<html><title>Product</title>%s</html>", strings.Repeat("<p>A fine product.</p>", 100))
 }
 
-// failOnce runs a job during an outage of the site, which then recovers.
-func (c *catalogue) failOnce(t *testing.T, r *jobRig, host string) {
+// failOnce runs a crawl during an outage of the site, which then recovers.
+func (c *catalogue) failOnce(t *testing.T, r *runRig, host string) {
 	c.isBroken.Store(true)
-	jobCase{
+	runCase{
 		script: "curl -s 'https://" + host + "/[1-150]'", flags: "--max-lost 0",
 		code: exit.TooManyLost, counts: `\d+ \d+ 0`, says: "probably one block page",
 	}.check(t, r)
@@ -64,7 +64,7 @@ func (c *catalogue) failOnce(t *testing.T, r *jobRig, host string) {
 }
 
 //nolint:tparallel // The subtests share the limit on connections.
-func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
+func TestRunUnattended_JudgesWhatHappensToItsGateway(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
 	var recovering, unbanned catalogue
@@ -74,13 +74,13 @@ func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
 	for n := range 12 {
 		sites[fmt.Sprintf("shop%d.test", n)] = respondWithStatus
 	}
-	r := newJobRig(t, sites)
+	r := newRunRig(t, sites)
 	r.inputs = append(r.inputs, "--gateway-arg=--max-connections-per-principal=8")
 	r.serve(t)
 
 	t.Run("true 404s are pages once the site has recovered", func(t *testing.T) {
 		recovering.failOnce(t, r, "recovering.test")
-		jobCase{
+		runCase{
 			script: "curl -s 'https://recovering.test/[1-150]'", flags: "--max-lost 0 --min-pages 150",
 			counts: "150 0 0", says: "50 of the pages had a 4xx",
 		}.check(t, r)
@@ -95,7 +95,7 @@ func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
 	t.Run("a connection is closed without a response", func(t *testing.T) {
 		remote := *r
 		remote.env = throughRelay(t, r, 3) // The stream is the first, and the first page has the second.
-		jobCase{
+		runCase{
 			script: "for n in 1 2 3; do curl -s https://shop.test/; done; true", flags: "--max-lost 0",
 			code: exit.TooManyLost, counts: "2 1 0", says: "1 connection that could not reach the gateway",
 		}.check(t, &remote)
@@ -123,7 +123,7 @@ func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
 
 // throughRelay returns the variables with which epx reaches the rig's gateway through a relay that
 // closes the connection with that number.
-func throughRelay(t *testing.T, r *jobRig, dropped int64) []string {
+func throughRelay(t *testing.T, r *runRig, dropped int64) []string {
 	var env map[string]string
 	if err := json.Unmarshal(r.must(t, "env", "-o", "json"), &env); err != nil {
 		t.Fatal(err)
@@ -168,7 +168,7 @@ func throughRelay(t *testing.T, r *jobRig, dropped int64) []string {
 }
 
 // checkAdviceFor401 accepts the 401 with a new Site, whose name sorts before that of the rig's.
-func checkAdviceFor401(t *testing.T, r *jobRig) {
+func checkAdviceFor401(t *testing.T, r *runRig) {
 	const script = "curl -s 'https://app.test/{,me?status=401&key=zzz}'"
 	j := r.run(t, script, "--attr", "plan=free", "--max-lost", "0")
 	if j.ExitCode != exit.TooManyLost ||
@@ -182,5 +182,5 @@ func checkAdviceFor401(t *testing.T, r *jobRig) {
 	}
 
 	r.must(t, "create", "site", "app.test", "--unauthorized-path", "/me")
-	jobCase{script: script, flags: "--max-lost 0 --min-pages 2", counts: "2 0 0"}.check(t, r)
+	runCase{script: script, flags: "--max-lost 0 --min-pages 2", counts: "2 0 0"}.check(t, r)
 }

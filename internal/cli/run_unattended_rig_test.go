@@ -53,9 +53,9 @@ func runWithOwnRecords(m *testing.M) int {
 	return m.Run()
 }
 
-// jobObjects has three plans of one proxy each. Sites are refused unless they end in .test, so that
+// rigObjects has three plans of one proxy each. Sites are refused unless they end in .test, so that
 // a browser's own requests go nowhere.
-const jobObjects = `
+const rigObjects = `
 {apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: free}, spec: {%[1]s, attributes: {plan: free}}}
 ---
 {apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: paid}, spec: {%[1]s, attributes: {plan: paid}, price: {perRequest: "0.01"}}}
@@ -73,8 +73,8 @@ const jobObjects = `
 {apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: opaque}, spec: {hosts: [opaque.test], passthrough: true}}
 `
 
-// jobRig has HTTPS sites behind a proxy, and runs epx in processes of its own.
-type jobRig struct {
+// runRig has HTTPS sites behind a proxy, and runs epx in processes of its own.
+type runRig struct {
 	dir string
 	// proxyAddress is the host and port of the proxy.
 	proxyAddress string
@@ -84,8 +84,8 @@ type jobRig struct {
 	env []string
 }
 
-// newJobRig serves each site under its host. The proxy cannot reach dead.test or any other host.
-func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
+// newRunRig serves each site under its host. The proxy cannot reach dead.test or any other host.
+func newRunRig(t *testing.T, sites map[string]http.HandlerFunc) *runRig {
 	hosts := []string{"dead.test"}
 	for host := range sites {
 		hosts = append(hosts, host)
@@ -109,7 +109,7 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 			return nil, syscall.ECONNREFUSED
 		}})
 
-	r := &jobRig{dir: t.TempDir(), proxyAddress: proxy.Addr().String()}
+	r := &runRig{dir: t.TempDir(), proxyAddress: proxy.Addr().String()}
 	self, err := os.Executable()
 	if err := errors.Join(err, os.Symlink(self, filepath.Join(r.dir, "epx"))); err != nil {
 		t.Fatal(err)
@@ -119,13 +119,13 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 	ours := slices.DeleteFunc(hosts, func(host string) bool {
 		return strings.HasSuffix(host, "one-try.test") || host == "opaque.test"
 	})
-	objects := writeFile(t, r.dir, "objects.yaml", fmt.Sprintf(jobObjects, spec, strings.Join(ours, ", ")))
+	objects := writeFile(t, r.dir, "objects.yaml", fmt.Sprintf(rigObjects, spec, strings.Join(ours, ", ")))
 	r.inputs = []string{"-f", objects, "--site-ca-file", writeFile(t, r.dir, "sites.crt", string(signed.PEM))}
 	return r
 }
 
 // epx returns a command that finds only the rig's data directory, and finds epx in its PATH.
-func (r *jobRig) epx(ctx context.Context, args ...string) *exec.Cmd {
+func (r *runRig) epx(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(r.dir, "epx"), args...)
 	cmd.Env = []string{
 		"PATH=" + r.dir + ":" + os.Getenv("PATH"), "HOME=" + r.dir,
@@ -139,7 +139,7 @@ func (r *jobRig) epx(ctx context.Context, args ...string) *exec.Cmd {
 }
 
 // serve starts epx serve, and returns once its proxies work.
-func (r *jobRig) serve(t *testing.T) *os.Process {
+func (r *runRig) serve(t *testing.T) *os.Process {
 	const anyPort = "127.0.0.1:0"
 	cmd := r.epx(t.Context(), append([]string{
 		"serve", "--listen", anyPort, "--api-listen", anyPort, "--console-listen", anyPort,
@@ -157,16 +157,16 @@ func (r *jobRig) serve(t *testing.T) *os.Process {
 	return cmd.Process
 }
 
-// job is a run that has ended.
-type job struct {
+// finishedRun is a run that has ended.
+type finishedRun struct {
 	summary.Document
 	notes string
 }
 
-func (j job) String() string { return fmt.Sprintf("%+v\n%s", j.Document, j.notes) }
+func (j finishedRun) String() string { return fmt.Sprintf("%+v\n%s", j.Document, j.notes) }
 
 // run runs a script with inspection. Its Budgets begin at zero, unless r.env names a state directory.
-func (r *jobRig) run(t *testing.T, script string, flags ...string) (j job) {
+func (r *runRig) run(t *testing.T, script string, flags ...string) (j finishedRun) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 

@@ -43,9 +43,9 @@ func loopingSite() http.HandlerFunc {
 }
 
 // redirectCases returns crawls with curl. Package test/docs/walk has such crawls with Scrapy.
-func redirectCases() map[string]jobCase {
+func redirectCases() map[string]runCase {
 	const lost = exit.TooManyLost
-	return map[string]jobCase{
+	return map[string]runCase{
 		"half a crawl with redirects": {
 			script: "curl -sL 'https://moved.test/item/[1-2]'", flags: "--max-lost 0 --min-pages 4",
 			code: lost, counts: "4 0 0",

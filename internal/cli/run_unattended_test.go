@@ -26,9 +26,9 @@ import (
 // terminated is the exit code of a command that has died of SIGTERM.
 const terminated = 128 + 15
 
-// runJob runs epx with flags and a command against a site that responds with status, and returns
+// runUnattended runs epx with flags and a command against a site that responds with status, and returns
 // the summary's file too.
-func runJob(t *testing.T, status func(*http.Request) int, args ...string) (code int, notes string, d summary.Document) {
+func runUnattended(t *testing.T, status func(*http.Request) int, args ...string) (code int, notes string, d summary.Document) {
 	keepEnvironment(t)
 	list := listOfOwnSites(t, func(_ *httptest.Server, w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(status(r))
@@ -66,7 +66,7 @@ func withBadLinks(r *http.Request) int {
 	return http.StatusOK
 }
 
-func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
+func TestRunUnattended_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
 	const crawl = "curl -s '" + loginSite +
 		"/{page,missing,retried,broken?key=zzz}'; curl -s -H 'X-Again: 1' " + loginSite + "/retried; exit "
 	for _, c := range []struct {
@@ -79,13 +79,13 @@ func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
 		{"0", "7", 7, summary.Failed},
 	} {
 		t.Run(string(c.outcome), func(t *testing.T) {
-			code, notes, d := runJob(t, withBadLinks, "--max-lost", c.limit, "--", "sh", "-c", crawl+c.commandCode)
+			code, notes, d := runUnattended(t, withBadLinks, "--max-lost", c.limit, "--", "sh", "-c", crawl+c.commandCode)
 			if code != c.want || d.Outcome != c.outcome ||
 				fmt.Sprint(*d.CommandExitCode) != c.commandCode || d.Counts.Requests != 5 {
 				t.Errorf("the exit code is %d, and the summary is %+v", code, d)
 			}
 			if got := fmt.Sprint(d.Lost.List,
-				d.Lost.Percent); got != "{1 0 [{"+loginSite+"/broken?key=zzz GET server_error 501 }]} 25" {
+				d.Lost.Percent); got != "{1 0 [{"+loginSite+"/broken?key=zzz GET  server_error 501 }]} 25" {
 				t.Errorf("the losses are %s", got)
 			}
 			if !strings.Contains(notes, "epx: 1 URL is lost (25.0%)") || strings.Contains(notes, "zzz") {
@@ -95,14 +95,14 @@ func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
 	}
 }
 
-func TestRunJob_PrintsTheCommandThatAcceptsA401(t *testing.T) {
+func TestRunUnattended_PrintsTheCommandThatAcceptsA401(t *testing.T) {
 	unauthorized := func(r *http.Request) int {
 		if r.URL.RequestURI() == "/" { // The probes must pass.
 			return http.StatusOK
 		}
 		return http.StatusUnauthorized
 	}
-	code, notes, _ := runJob(t, unauthorized, "--max-lost=0", "--", "curl", "-s",
+	code, notes, _ := runUnattended(t, unauthorized, "--max-lost=0", "--", "curl", "-s",
 		loginSite+"/{?page=zzz,me;id=zzz,$(id),cart?key=zzz}")
 	if code != exit.TooManyLost ||
 		!strings.Contains(notes, "epx create site 127.0.0.2 --unauthorized-path /me,/cart --dry-run > ") ||
@@ -111,12 +111,12 @@ func TestRunJob_PrintsTheCommandThatAcceptsA401(t *testing.T) {
 	}
 }
 
-func TestRunJob_PrintsOnlyJSONAlsoIfTheCommandCannotStart(t *testing.T) {
+func TestRunUnattended_PrintsOnlyJSONAlsoIfTheCommandCannotStart(t *testing.T) {
 	for outcome, command := range map[summary.Outcome][]string{
 		summary.TooManyLost: {"curl", "-s", loginSite + "/broken"}, summary.NotStarted: {"no-such-crawler"},
 	} {
 		t.Run(string(outcome), func(t *testing.T) {
-			code, notes, stored := runJob(t, withBadLinks,
+			code, notes, stored := runUnattended(t, withBadLinks,
 				slices.Concat([]string{"-o", "json", "--max-lost=0", "--"}, command)...)
 			var printed summary.Document
 			if err := json.Unmarshal([]byte(notes), &printed); err != nil || code == 0 ||
@@ -127,24 +127,24 @@ func TestRunJob_PrintsOnlyJSONAlsoIfTheCommandCannotStart(t *testing.T) {
 	}
 }
 
-func TestRunJob_TheJSONHasALineOfItsOwn(t *testing.T) {
-	_, notes, _ := runJob(t, withBadLinks, "-o", "json", "--", "sh", "-c", "printf unfinished >&2")
+func TestRunUnattended_TheJSONHasALineOfItsOwn(t *testing.T) {
+	_, notes, _ := runUnattended(t, withBadLinks, "-o", "json", "--", "sh", "-c", "printf unfinished >&2")
 	if !strings.Contains(notes, "\n{") {
 		t.Errorf("the notes are\n%s", notes)
 	}
 }
 
-func TestRunJob_WritesTheSummaryAfterASignal(t *testing.T) {
+func TestRunUnattended_WritesTheSummaryAfterASignal(t *testing.T) {
 	// The command's parent is this test, which is also epx.
-	_, notes, d := runJob(t, withBadLinks, "--", "sh", "-c",
+	_, notes, d := runUnattended(t, withBadLinks, "--", "sh", "-c",
 		"curl -s "+loginSite+"/broken; kill -s TERM $PPID; exec sleep 60")
 	if d.Outcome != summary.Interrupted || d.ExitCode != terminated || d.Lost.Count != 1 {
 		t.Errorf("the summary is %+v, and the notes are\n%s", d, notes)
 	}
 }
 
-func TestRunJob_SaysThatACleanShutdownWasAnInterruption(t *testing.T) {
-	code, notes, d := runJob(t, withBadLinks, "--quiet", "--", "sh", "-c",
+func TestRunUnattended_SaysThatACleanShutdownWasAnInterruption(t *testing.T) {
+	code, notes, d := runUnattended(t, withBadLinks, "--quiet", "--", "sh", "-c",
 		"trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
 	if code != 0 || d.Outcome != summary.Interrupted ||
 		!strings.Contains(notes, "interrupted by a signal, so the crawl may be incomplete") {
@@ -152,10 +152,10 @@ func TestRunJob_SaysThatACleanShutdownWasAnInterruption(t *testing.T) {
 	}
 }
 
-func TestRunJob_ExitsWithTheSignalThatHasInterruptedIt(t *testing.T) {
+func TestRunUnattended_ExitsWithTheSignalThatHasInterruptedIt(t *testing.T) {
 	for _, limit := range []string{"--max-lost=0", "--min-pages=1"} {
 		t.Run(limit, func(t *testing.T) {
-			code, notes, d := runJob(t, withBadLinks, limit, "--", "sh", "-c",
+			code, notes, d := runUnattended(t, withBadLinks, limit, "--", "sh", "-c",
 				"curl -s "+loginSite+"/page; trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
 			if code != terminated || *d.CommandExitCode != 0 || d.Outcome != summary.Interrupted {
 				t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
@@ -164,7 +164,7 @@ func TestRunJob_ExitsWithTheSignalThatHasInterruptedIt(t *testing.T) {
 	}
 }
 
-func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
+func TestRunUnattended_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 	var pages atomic.Int64
 	banning := func(r *http.Request) int {
 		if r.Host == "127.0.0.2" && pages.Add(1) > 4 {
@@ -172,7 +172,7 @@ func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 		}
 		return http.StatusOK
 	}
-	code, notes, d := runJob(t, banning, "--give-up-after=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
+	code, notes, d := runUnattended(t, banning, "--give-up-after=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
 	if code != exit.GaveUp || d.Outcome != summary.GaveUp ||
 		*d.CommandExitCode != terminated || d.Lost.Count == 0 || len(d.Findings) == 0 {
 		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
@@ -183,7 +183,7 @@ func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 }
 
 // Without --give-up-after, the outage would hold this crawl for an hour.
-func TestRunJob_GivesUpWhenTheSiteDiesInMidCrawl(t *testing.T) {
+func TestRunUnattended_GivesUpWhenTheSiteDiesInMidCrawl(t *testing.T) {
 	var pages atomic.Int64
 	dying := func(r *http.Request) int {
 		if r.Host == "127.0.0.2" && pages.Add(1) > 4 {
@@ -192,13 +192,13 @@ func TestRunJob_GivesUpWhenTheSiteDiesInMidCrawl(t *testing.T) {
 		return http.StatusOK
 	}
 
-	code, notes, d := runJob(t, dying, "--give-up-after=2s", "--wait=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
+	code, notes, d := runUnattended(t, dying, "--give-up-after=2s", "--wait=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
 	if code != exit.GaveUp || d.Outcome != summary.GaveUp || d.Lost.Count > 100 {
 		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
 	}
 }
 
-func TestRunJob_RefusesACluster(t *testing.T) {
+func TestRunUnattended_RefusesACluster(t *testing.T) {
 	oneOfSeveral := servers.TCP(t, func(c net.Conn) {
 		http.ReadRequest(bufio.NewReader(c))
 		fmt.Fprint(c, "HTTP/1.1 409 several_gateways\r\nContent-Length: 0\r\n\r\n")
@@ -212,7 +212,7 @@ func TestRunJob_RefusesACluster(t *testing.T) {
 	}
 }
 
-func TestRunJob_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
+func TestRunUnattended_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = "http://127.0.0.1:3128" })
 	dir := t.TempDir()
 	if err := os.WriteFile(dir+"/urls.txt", []byte("https://shop.example/\n"), 0o600); err != nil {
