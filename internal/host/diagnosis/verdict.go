@@ -64,6 +64,10 @@ func (d describer) verdict(s *Site) Verdict {
 		return Verdict{Cause: firstClause(s.ofPlatform)}
 	case refusedGroups != "" && !explainsGroups:
 		v = Verdict{Cause: s.Host + " " + refusedGroups, Action: useOtherAddresses}
+	case f.Conclusion == string(gatewayapi.Errs) && v.LearnedRate != "":
+		// A crawl that starts from a remembered rate has too few rejections to show the limit again.
+		v.Finding.Conclusion = string(gatewayapi.Limits)
+		v.Cause = s.Host + " was paced at a learned rate" + note(f.Sign)
 	case hasFinding:
 		v.Cause = s.Host + " " + withoutOtherCauses(d.conclusion(f))
 		v.Action = actions[gatewayapi.Conclusion(f.Conclusion)]
@@ -132,8 +136,8 @@ func (v Verdict) Remedy(in Installation, confirmedRate string) Remedy {
 	case !limitsExits || rate == "":
 		return Remedy{Text: join(v.Cause, v.Action)}
 	case in.Kind == Run:
-		return Remedy{Text: join(v.Cause, "--rate-per-exit "+rate+" stays below that limit")}
+		return Remedy{Text: join(v.Cause, "--rate-per-exit "+rate+" stays below its limit")}
 	}
-	return changeSite(f, in, v.Cause+". To stay below that limit, ",
+	return changeSite(f, in, v.Cause+". To stay below its limit, ",
 		"set spec.rateLimit.perExit to "+rate, "--rate-per-exit "+rate)
 }

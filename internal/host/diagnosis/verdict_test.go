@@ -16,8 +16,12 @@ func TestVerdict_HasOneCauseAndOneAction(t *testing.T) {
 		confirmedRate string
 		want          string
 	}{
-		{[]client.SiteFinding{ban, limit}, "114/m", "probably limits the rate (503); --rate-per-exit 114/m stays below that limit"},
-		{[]client.SiteFinding{limit}, "", "probably limits the rate (503); --rate-per-exit 130/m stays below that limit"},
+		{[]client.SiteFinding{ban, limit}, "114/m", "probably limits the rate (503); --rate-per-exit 114/m stays below its limit"},
+		{[]client.SiteFinding{limit}, "", "probably limits the rate (503); --rate-per-exit 130/m stays below its limit"},
+		{
+			[]client.SiteFinding{{Conclusion: "errs", Sign: "503", Unsure: true}}, "",
+			"was paced at a learned rate (503); --rate-per-exit 130/m stays below its limit",
+		},
 		{[]client.SiteFinding{ban}, "", "probably bans addresses (403); replace the refused addresses"},
 		{[]client.SiteFinding{limit, down}, "", "seems to have been down for 90 s (503); run the crawl again once it is back"},
 		{

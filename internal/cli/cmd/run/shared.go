@@ -221,7 +221,7 @@ func (o *Options) summarizeShared(
 	var sites report.TroubledSites
 	for _, row := range activityIn(ctx, f, g.API.Client) {
 		// The figures of the row include the requests of others.
-		if found := (client.ActivityRow{Key: row.Key, Findings: row.Findings}); diagnosis.InTrouble(&found) {
+		if found := (client.ActivityRow{Key: row.Key, Findings: row.Findings, Pacing: row.Pacing}); diagnosis.InTrouble(&found) {
 			sites = append(sites, diagnosis.Describe(&found, o.Installation.Shorten))
 		}
 	}
