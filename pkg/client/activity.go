@@ -81,6 +81,11 @@ type ActivityRow struct {
 	// RecentRequest.Moved. A move counts for the host of its request, and for the exit that the
 	// session has left.
 	SessionMoves map[string]int64 `json:"sessionMoves,omitempty"`
+	// BudgetRefusal names a Budget that has stopped requests before their first try, and says when it
+	// refills.
+	BudgetRefusal string `json:"budgetRefusal,omitempty"`
+	// ProxyRefusal is nil unless a proxy itself has refused a tunnel.
+	ProxyRefusal *ProxyRefusal `json:"proxyRefusal,omitempty"`
 
 	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site. Findings
 	// with the conclusion never_served or shared_limit are in Activity.Total instead.
@@ -118,6 +123,12 @@ type ActivityRow struct {
 	CooldownUntil time.Time `json:"cooldownUntil,omitzero"`
 }
 
+// ProxyRefusal is the response with which a proxy has refused a tunnel.
+type ProxyRefusal struct {
+	// Status is 0 for a SOCKS proxy.
+	Status int `json:"status,omitempty"`
+}
+
 // SiteExits says which proxies the gateways would pick for a site.
 type SiteExits struct {
 	// Available counts the available proxies.
@@ -127,6 +138,9 @@ type SiteExits struct {
 	// Unusable lists the available proxies that a gateway would pass over for an inspected request,
 	// for any reason, as namespace/name.
 	Unusable []string `json:"unusable,omitempty"`
+	// Causes says, by the names in Unusable, why a proxy is passed over: tier (the Site's maxTier),
+	// budget, cooldown, refused, paused, resting or failing. Later releases may add values.
+	Causes map[string]string `json:"causes,omitempty"`
 }
 
 // InspectedActivity describes the requests of an ActivityRow that the gateway inspected, which

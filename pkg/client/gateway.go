@@ -21,6 +21,8 @@ type Access struct {
 	// CACertificate holds the PEM certificates that a client must trust in order to use Inspect. It is
 	// empty if the operator has no CA. Rely on it only if the API is reached over HTTPS or loopback.
 	CACertificate string
+	// Observer reports that the token may see the traffic of all principals.
+	Observer bool
 }
 
 // Inspect is the parameter of ProxyURL that makes the gateway terminate the client's TLS, so that
@@ -51,7 +53,10 @@ func (a Access) RootCAs() (*x509.CertPool, error) {
 // s. The error is ErrNotFound (if the operator serves no gateway), *APIError, ErrBadAnswer or the
 // context's error.
 func (c *Client) Access(ctx context.Context) (Access, error) {
-	var w struct{ URL, Username, Password, CACertificate string }
+	var w struct {
+		URL, Username, Password, CACertificate string
+		Observer                               bool
+	}
 	if err := c.get(ctx, "/v1/access", &w); err != nil {
 		return Access{}, err
 	}
@@ -63,6 +68,7 @@ func (c *Client) Access(ctx context.Context) (Access, error) {
 		URL:           w.URL,
 		Credentials:   Credentials{Username: w.Username, Password: NewSecret(w.Password)},
 		CACertificate: w.CACertificate,
+		Observer:      w.Observer,
 	}, nil
 }
 

@@ -4,13 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"time"
 )
 
 // Object is a Site or a Budget. Spec and Status decode into the types of the package api/v1alpha1,
 // which this package does not import.
 type Object struct {
-	Namespace string          `json:"namespace"`
-	Name      string          `json:"name"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	// CreatedAt is when a Budget began to count. It is zero for a Site, and if it is unknown.
+	CreatedAt time.Time       `json:"createdAt,omitzero"`
 	Spec      json.RawMessage `json:"spec"`
 	Status    json.RawMessage `json:"status"`
 }

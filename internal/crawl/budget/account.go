@@ -35,6 +35,8 @@ type account struct {
 	Day      tally            `json:"day"`
 	Month    tally            `json:"month"`
 	Gateways map[string]share `json:"gateways,omitempty"`
+	// Began is when the account began to count, or zero if that is unknown.
+	Began time.Time `json:"began,omitzero"`
 	// LeftDays holds the tallies of the days that were current most recently. A clock that was
 	// wrong can return to one of these days.
 	LeftDays []tally `json:"leftDays,omitempty"`
@@ -84,6 +86,9 @@ func (a *account) current(p Period, now time.Time) *tally {
 		return &a.run
 	}
 
+	if a.Day.Start.IsZero() && a.Month.Start.IsZero() {
+		a.Began = now
+	}
 	t, left := &a.Day, &a.LeftDays
 	if p == Month {
 		t, left = &a.Month, &a.LeftMonths

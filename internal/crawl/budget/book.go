@@ -167,6 +167,8 @@ type Status struct {
 	// is spent.
 	Remaining   int64
 	PeriodStart time.Time
+	// Began is when the Budget began to count, or zero if that is unknown.
+	Began time.Time
 	// Reserved says that the whole remainder of the Budget is withheld for gateways that have
 	// stopped reporting.
 	Reserved bool
@@ -184,6 +186,7 @@ func (b *Book) Status(spec *Spec, now time.Time) (_ Status, known bool) {
 		Spent:       t.Spent,
 		Remaining:   a.remaining(spec, now),
 		PeriodStart: t.Start,
+		Began:       a.Began,
 		Reserved:    newcomer.Withheld && newcomer.Left == 0,
 	}, b.loaded
 }

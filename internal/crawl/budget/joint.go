@@ -52,6 +52,7 @@ func (j *Joint) Merge(stored []byte, now time.Time, save func([]byte) error) err
 
 	a := j.book.accountLocked(j.id)
 	j.addTo(&sum, a.run.Spent, now) // The Book has gone on counting during save.
+	a.Began = sum.Began
 	a.Day, a.LeftDays = sum.Day, sum.LeftDays
 	a.Month, a.LeftMonths = sum.Month, sum.LeftMonths
 	return nil

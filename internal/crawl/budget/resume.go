@@ -25,6 +25,7 @@ func (b *Book) Resume(id string, periodStart time.Time, spent Spend, now time.Ti
 		t := a.current(p, now)
 		if missing := spent.beyond(t.Spent); missing != (Spend{}) && !periodStart.Before(t.Start) {
 			t.Spent = t.Spent.plus(missing)
+			a.Began = time.Time{}
 			b.dirty[id] = struct{}{}
 		}
 	}

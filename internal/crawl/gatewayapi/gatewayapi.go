@@ -395,6 +395,11 @@ type Usage struct {
 	// UnmirroredRefusals counts the tries that the site refused after it saw the gateway's own TLS
 	// handshake, and not a copy of the client's.
 	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
+	// BudgetRefusal is the text of the last error with which a Budget has stopped a request before its
+	// first try.
+	BudgetRefusal string `json:"budgetRefusal,omitzero"`
+	// ProxyRefusal is the last refusal of a tunnel to Target by Proxy itself, or nil.
+	ProxyRefusal *ProxyRefusal `json:"proxyRefusal,omitzero"`
 	// SessionMoves counts the sessions that have moved away from Proxy during a request for Target.
 	SessionMoves map[MoveCause]int64 `json:"sessionMoves,omitempty"`
 	// Refused counts the requests that a Site or a token does not allow. They are not among the
@@ -408,6 +413,12 @@ type Usage struct {
 	// Cache reports the cache's use. Its hits appear in a Usage row without a Proxy, under the
 	// Group that fetched the cached response.
 	Cache CacheUse `json:"cache,omitzero"`
+}
+
+// ProxyRefusal is the response with which a proxy has refused a tunnel.
+type ProxyRefusal struct {
+	// Status is 0 for a SOCKS proxy.
+	Status int `json:"status,omitzero"`
 }
 
 // Tries counts the tries through one proxy. Connections counts the last try of each request and every

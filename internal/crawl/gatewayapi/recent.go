@@ -52,7 +52,25 @@ type RecentResponse struct {
 	// Unusable lists, for each of RecentQuery.Hosts, the available proxies that a request would
 	// skip now, as namespace/name. With a large fleet the last hosts are left out.
 	Unusable map[string][]string `json:"unusable,omitempty"`
+	// Causes has, for each host, the cause for each name in Unusable, in the same order.
+	Causes map[string][]SkipCause `json:"causes,omitempty"`
 }
+
+// SkipCause says why a request would skip an available proxy.
+type SkipCause string
+
+// These are the causes for which a request would skip a proxy.
+const (
+	SkipsForTier     SkipCause = "tier"
+	SkipsForBudget   SkipCause = "budget"
+	SkipsForCooldown SkipCause = "cooldown"
+	// SkipsRefused is for an exit or a group that the site refuses.
+	SkipsRefused SkipCause = "refused"
+	SkipsPaused  SkipCause = "paused"
+	SkipsResting SkipCause = "resting"
+	// SkipsFailing is for a proxy that has just failed, or has forged a certificate.
+	SkipsFailing SkipCause = "failing"
+)
 
 // RequestResult says how a request or one of its tries has ended.
 type RequestResult string

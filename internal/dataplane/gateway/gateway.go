@@ -418,7 +418,9 @@ func (g *Gateway) answerQueries(ctx context.Context) {
 
 func (g *Gateway) answer(q gatewayapi.RecentQuery) *gatewayapi.RecentResponse {
 	if len(q.Hosts) > 0 {
-		return &gatewayapi.RecentResponse{ID: q.ID, Unusable: g.exits.Unusable(q.Principal, q.Hosts)}
+		found := g.exits.Unusable(q.Principal, q.Hosts)
+		found.ID = q.ID
+		return found
 	}
 	return g.requests.Search(q, g.o.Clock.Now())
 }

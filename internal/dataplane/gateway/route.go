@@ -42,6 +42,8 @@ type route struct {
 	reserved bool
 	// inspected describes the tunnel once Inspect has accepted it. Its Namespace field is not set.
 	inspected *distrust.Tunnel
+	// budgetRefusal is the text of the client's error if a Budget has stopped the request.
+	budgetRefusal string
 	// req is the request that passes through the pipeline. Its embedded message.Request is nil
 	// before RoundTrip is called.
 	req pipeline.Request
@@ -114,6 +116,9 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 		record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}
 	default:
 		record.Ending = failure.Ending(failed)
+		if failed.Code == failure.CodeBudgetExhausted {
+			r.budgetRefusal = failed.Text
+		}
 	}
 
 	switch tracked := r.req.Tracked; {
@@ -197,6 +202,7 @@ func (r *route) count() {
 		counted.Forbidden = req.Record.Forbidden()
 		r.g.usage.AddRequest(t.UsageKey(), counted)
 	case ending.Status == http.StatusServiceUnavailable || ending.Error == gatewayapi.CodeClientLeft:
+		counted.BudgetRefusal = r.budgetRefusal
 		r.g.usage.AddRequest(accounting.Key{Principal: r.client.Principal, Target: req.SiteHost}, counted)
 	}
 }

@@ -18,6 +18,7 @@ func Describe(
 	f := Facts{Spec: spec, Coverage: CoverageOf(spec, proxies), Storage: storage, AmountsDue: true, Now: now}
 	if account, loaded := book.Status(spec, now); loaded {
 		f.Account = &account
+		b.CreationTimestamp.Time = account.Began
 	}
 	if p := Decide(&b, f); p != nil {
 		b.Status = p.Status

@@ -7,6 +7,7 @@ type accessView struct {
 	Username      string `json:"username"`
 	Password      string `json:"password"`
 	CACertificate string `json:"caCertificate,omitzero"`
+	Observer      bool   `json:"observer,omitzero"`
 }
 
 func (s *publicAPI) getAccess(x *exchange, r *http.Request) {
@@ -18,6 +19,6 @@ func (s *publicAPI) getAccess(x *exchange, r *http.Request) {
 	hash, _ := bearerHash(r.Header.Values("Authorization"))
 	x.json(http.StatusOK, accessView{
 		URL: s.o.Gateway.URL, Username: x.principal.Name, Password: gatewayPassword(s.o.Gateway.Token, hash),
-		CACertificate: s.o.Inspection.caCertificate(),
+		CACertificate: s.o.Inspection.caCertificate(), Observer: x.principal.Observer,
 	})
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -11,10 +12,14 @@ import (
 
 // exitsView says which proxies the gateways would pick for a site.
 type exitsView struct {
-	Available int      `json:"available"`
-	Usable    int      `json:"usable"`
-	Unusable  []string `json:"unusable,omitempty"`
+	Available int        `json:"available"`
+	Usable    int        `json:"usable"`
+	Unusable  []string   `json:"unusable,omitempty"`
+	Causes    skipCauses `json:"causes,omitempty"`
 }
+
+// skipCauses says why gateways would skip proxies, by their names. A cause can be empty.
+type skipCauses map[string]gatewayapi.SkipCause
 
 // withExits adds the usable exits to the rows of sites. It blocks until the gateways have
 // responded. only is the host that the query has named, or empty.
@@ -52,9 +57,11 @@ func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal
 	}
 
 	for _, row := range rows {
-		if names, isKnown := unusable[row.Key]; isKnown {
-			names = slices.DeleteFunc(names, func(name string) bool { return !available[name] })
-			row.Exits = &exitsView{Available: len(available), Usable: len(available) - len(names), Unusable: names}
+		if causes, isKnown := unusable[row.Key]; isKnown {
+			maps.DeleteFunc(causes, func(name string, _ gatewayapi.SkipCause) bool { return !available[name] })
+			names := slices.Sorted(maps.Keys(causes))
+			maps.DeleteFunc(causes, func(_ string, cause gatewayapi.SkipCause) bool { return cause == "" })
+			row.Exits = &exitsView{Available: len(available), Usable: len(available) - len(names), Unusable: names, Causes: causes}
 		}
 	}
 }
@@ -76,8 +83,8 @@ func troubledFirst(rows []*activityView) (hosts []string) {
 }
 
 // askForUnusable asks the gateways which proxies they would not pick for each host. It returns, by
-// host, the sorted names that any gateway has given.
-func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal, hosts []string) map[string][]string {
+// host, the proxies that any gateway has named.
+func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal, hosts []string) map[string]skipCauses {
 	if len(hosts) == 0 {
 		return nil
 	}
@@ -87,11 +94,18 @@ func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal
 	}
 	defer leave()
 
-	byHost := map[string][]string{}
+	byHost := map[string]skipCauses{}
 	query := gatewayapi.RecentQuery{Principal: principal.observed(), Hosts: hosts}
 	s.recent.ask(ctx, query, recentCursor{}, func(reply *recentReply) {
 		for host, names := range reply.Unusable {
-			byHost[host] = slices.Compact(slices.Sorted(slices.Values(append(byHost[host], names...))))
+			if byHost[host] == nil {
+				byHost[host] = skipCauses{}
+			}
+			causes := make([]gatewayapi.SkipCause, len(names))
+			copy(causes, reply.Causes[host]) // During an upgrade, a gateway may give none.
+			for i, name := range names {
+				byHost[host][name] = cmp.Or(byHost[host][name], causes[i])
+			}
 		}
 	})
 	return byHost

@@ -22,7 +22,10 @@ func TestActivity_ExitsAreWhatEveryGatewayWouldPick(t *testing.T) {
 	}
 	passingOver := func(names ...string) func(gatewayapi.RecentQuery) []gatewayapi.RecentResponse {
 		return func(q gatewayapi.RecentQuery) []gatewayapi.RecentResponse {
-			return []gatewayapi.RecentResponse{{Unusable: map[string][]string{q.Hosts[0]: names}}}
+			return []gatewayapi.RecentResponse{{
+				Unusable: map[string][]string{q.Hosts[0]: names},
+				Causes:   map[string][]gatewayapi.SkipCause{q.Hosts[0]: {gatewayapi.SkipsPaused, gatewayapi.SkipsFailing}},
+			}}
 		}
 	}
 
@@ -33,8 +36,9 @@ func TestActivity_ExitsAreWhatEveryGatewayWouldPick(t *testing.T) {
 
 	f.scriptedGateway(t, "g", passingOver("ns/near", "ns/gone"))
 	f.scriptedGateway(t, "h", passingOver("ns/near"))
-	none := []*client.SiteExits{{Available: 1, Unusable: []string{"ns/near"}}}
-	other := []*client.SiteExits{{Available: 2, Usable: 1, Unusable: []string{"ns/near"}}}
+	paused := map[string]string{"ns/near": "paused"}
+	none := []*client.SiteExits{{Available: 1, Unusable: []string{"ns/near"}, Causes: paused}}
+	other := []*client.SiteExits{{Available: 2, Usable: 1, Unusable: []string{"ns/near"}, Causes: paused}}
 	for name, c := range map[string]struct {
 		token string
 		query client.ActivityQuery

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
@@ -18,36 +19,38 @@ const (
 )
 
 type activityView struct {
-	Key              string             `json:"key"`
-	Address          string             `json:"address,omitzero"`
-	Requests         int64              `json:"requests"`
-	Failures         int64              `json:"failures"`
-	Refused          int64              `json:"refused,omitzero"`
-	PerSecond        float64            `json:"perSecond"`
-	BytesUp          int64              `json:"bytesUp"`
-	BytesDown        int64              `json:"bytesDown"`
-	Bans             int64              `json:"bans"`
-	CostPerHour      money.Amount       `json:"costPerHour"`
-	Inspected        *inspectedView     `json:"inspected,omitzero"`
-	Groups           []groupUseView     `json:"groups,omitempty"`
-	OnlyProxy        string             `json:"onlyProxy,omitzero"`
-	OnlyProxyAddress string             `json:"onlyProxyAddress,omitzero"`
-	Pacing           []pacingView       `json:"pacing,omitempty"`
-	BlockedGroups    []blockedGroupView `json:"blockedGroups,omitempty"`
-	ExitsInCooldown  int                `json:"exitsInCooldown,omitzero"`
-	PausedProxies    []string           `json:"pausedProxies,omitempty"`
-	Exits            *exitsView         `json:"exits,omitzero"`
-	UnappliedSites   []unappliedView    `json:"unappliedSites,omitempty"`
-	CooldownUntil    time.Time          `json:"cooldownUntil,omitzero"`
-	Rejections       []rejectionView    `json:"rejections,omitempty"`
-	SessionMoves     usage.SessionMoves `json:"sessionMoves,omitempty"`
-	Findings         []siteFindingView  `json:"findings,omitempty"`
-	Waiting          []waitingView      `json:"waiting,omitempty"`
-	BannedGroups     []string           `json:"bannedGroups,omitempty"`
-	LastPageAt       time.Time          `json:"lastPageAt,omitzero"`
-	NeverServed      bool               `json:"neverServed,omitzero"`
-	OthersServe      bool               `json:"othersServe,omitzero"`
-	PagesPerBan      int64              `json:"pagesPerBan,omitzero"`
+	Key              string                   `json:"key"`
+	Address          string                   `json:"address,omitzero"`
+	Requests         int64                    `json:"requests"`
+	Failures         int64                    `json:"failures"`
+	Refused          int64                    `json:"refused,omitzero"`
+	PerSecond        float64                  `json:"perSecond"`
+	BytesUp          int64                    `json:"bytesUp"`
+	BytesDown        int64                    `json:"bytesDown"`
+	Bans             int64                    `json:"bans"`
+	CostPerHour      money.Amount             `json:"costPerHour"`
+	Inspected        *inspectedView           `json:"inspected,omitzero"`
+	Groups           []groupUseView           `json:"groups,omitempty"`
+	OnlyProxy        string                   `json:"onlyProxy,omitzero"`
+	OnlyProxyAddress string                   `json:"onlyProxyAddress,omitzero"`
+	Pacing           []pacingView             `json:"pacing,omitempty"`
+	BlockedGroups    []blockedGroupView       `json:"blockedGroups,omitempty"`
+	ExitsInCooldown  int                      `json:"exitsInCooldown,omitzero"`
+	PausedProxies    []string                 `json:"pausedProxies,omitempty"`
+	Exits            *exitsView               `json:"exits,omitzero"`
+	UnappliedSites   []unappliedView          `json:"unappliedSites,omitempty"`
+	CooldownUntil    time.Time                `json:"cooldownUntil,omitzero"`
+	Rejections       []rejectionView          `json:"rejections,omitempty"`
+	SessionMoves     usage.SessionMoves       `json:"sessionMoves,omitempty"`
+	BudgetRefusal    string                   `json:"budgetRefusal,omitzero"`
+	ProxyRefusal     *gatewayapi.ProxyRefusal `json:"proxyRefusal,omitzero"`
+	Findings         []siteFindingView        `json:"findings,omitempty"`
+	Waiting          []waitingView            `json:"waiting,omitempty"`
+	BannedGroups     []string                 `json:"bannedGroups,omitempty"`
+	LastPageAt       time.Time                `json:"lastPageAt,omitzero"`
+	NeverServed      bool                     `json:"neverServed,omitzero"`
+	OthersServe      bool                     `json:"othersServe,omitzero"`
+	PagesPerBan      int64                    `json:"pagesPerBan,omitzero"`
 }
 
 type rejectionView struct {
@@ -88,6 +91,7 @@ func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView 
 		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans,
 		CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
 		OnlyProxy: row.OnlyProxy(), SessionMoves: row.SessionMoves,
+		BudgetRefusal: row.BudgetRefusal, ProxyRefusal: row.ProxyRefusal,
 	}
 
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -8,6 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
+
+// maxBudgetRefusal bounds the characters of gatewayapi.Usage.BudgetRefusal.
+const maxBudgetRefusal = 300
 
 // countUsage records one row of usage from a gateway's report.
 func (g *gatewayProtocol) countUsage(u *gatewayapi.Usage) {
@@ -38,6 +42,7 @@ func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, f usage.Figures) {
 			UnmirroredRefusals: u.UnmirroredRefusals, SessionMoves: usage.SessionMovesOf(u.SessionMoves),
 			InspectedFailures:    u.InspectedFailures,
 			FailureLatencyMillis: int64(u.FailureLatency), FetchMillis: int64(u.FetchTime),
+			BudgetRefusal: fmt.Sprintf("%.*s", maxBudgetRefusal, u.BudgetRefusal), ProxyRefusal: u.ProxyRefusal,
 			Relayed: u.Relayed, Tunneled: u.Tunneled,
 		},
 	})

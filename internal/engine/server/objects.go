@@ -6,8 +6,10 @@ import (
 	"encoding/json/jsontext"
 	"net/http"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -28,12 +30,13 @@ type Objects interface {
 type objectView struct {
 	Namespace string         `json:"namespace"`
 	Name      string         `json:"name"`
+	CreatedAt time.Time      `json:"createdAt,omitzero"`
 	Spec      jsontext.Value `json:"spec"`
 	Status    jsontext.Value `json:"status"`
 }
 
-func viewObject(namespace, name string, spec, status any) *objectView {
-	v := &objectView{Namespace: namespace, Name: name}
+func viewObject(o *metav1.ObjectMeta, spec, status any) *objectView {
+	v := &objectView{Namespace: o.Namespace, Name: o.Name, CreatedAt: o.CreationTimestamp.UTC()}
 	v.Spec, _ = json.Marshal(spec)     //nolint:errchkjson // the resource types always encode
 	v.Status, _ = json.Marshal(status) //nolint:errchkjson // as above
 	return v
@@ -63,7 +66,7 @@ func (s *publicAPI) listSites(x *exchange, r *http.Request) {
 		if !x.principal.Observer {
 			found.Status.Pacing = nil
 		}
-		return viewObject(found.Namespace, found.Name, found.Spec, found.Status)
+		return viewObject(&found.ObjectMeta, found.Spec, found.Status)
 	}, next)
 }
 
@@ -96,7 +99,7 @@ func (s *publicAPI) listBudgets(x *exchange, r *http.Request) {
 				return name != x.principal.Name
 			})
 		}
-		return viewObject(found.Namespace, found.Name, found.Spec, found.Status)
+		return viewObject(&found.ObjectMeta, found.Spec, found.Status)
 	}, next)
 }
 

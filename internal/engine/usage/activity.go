@@ -106,6 +106,8 @@ type Recent struct {
 	FailureLatencyMillis int64
 	FetchMillis          int64
 	SessionMoves         SessionMoves
+	BudgetRefusal        string
+	ProxyRefusal         *gatewayapi.ProxyRefusal
 	Relayed              bool
 	Tunneled             bool
 }
@@ -114,6 +116,8 @@ func (r *Recent) add(more *Recent) {
 	r.Add(&more.Figures)
 	r.RateLimitedTries = plus(r.RateLimitedTries, more.RateLimitedTries)
 	r.Rule = cmp.Or(more.Rule, r.Rule)
+	r.BudgetRefusal = cmp.Or(more.BudgetRefusal, r.BudgetRefusal)
+	r.ProxyRefusal = cmp.Or(more.ProxyRefusal, r.ProxyRefusal)
 	r.Rejections = r.Rejections.plus(more.Rejections)
 	r.Controls = plus(r.Controls, more.Controls)
 	r.Forbidden = plus(r.Forbidden, more.Forbidden)

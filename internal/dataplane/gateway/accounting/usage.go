@@ -151,6 +151,13 @@ func (u *Usage) AddRefusal(principal, target string) {
 	u.rowLocked(Key{Principal: principal, Target: target}).Refused++
 }
 
+// AddProxyRefusal notes that the proxy has refused a tunnel, with a status as in gatewayapi.ProxyRefusal.
+func (u *Usage) AddProxyRefusal(key Key, status int) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.rowLocked(key).ProxyRefusal = &gatewayapi.ProxyRefusal{Status: status}
+}
+
 // AddCacheUse counts what the cache has saved, or would have saved.
 func (u *Usage) AddCacheUse(key Key, use gatewayapi.CacheUse) {
 	u.mu.Lock()
@@ -265,6 +272,8 @@ type Request struct {
 	Inspected bool
 	// Tunnel says that the request is a tunnel that is not inspected.
 	Tunnel bool
+	// BudgetRefusal is the text of the error if a Budget has stopped the request before its first try.
+	BudgetRefusal string
 }
 
 // AddRequest counts a request under the key of its last try.
@@ -287,6 +296,7 @@ func (u *Usage) AddRequest(key Key, r Request) {
 		return
 	case gatewayapi.Failed:
 		row.Failures++
+		row.BudgetRefusal = cmp.Or(r.BudgetRefusal, row.BudgetRefusal)
 		if r.Error == "" {
 			row.ServerErrors++
 		}

@@ -16,32 +16,32 @@ const (
 	maxViewChecks = 100_000
 )
 
-// Unusable returns, for each host, the available proxies that a request would not use
-// (gatewayapi.RecentResponse.Unusable). An empty principal stands for all principals. Unusable
-// holds the mutex for one host at a time, and changes no later choice.
-func (m *Manager) Unusable(principal string, hosts []string) map[string][]string {
-	byHost := map[string][]string{}
+// Unusable returns, for each host, the available proxies that a request would not use, with their
+// causes. An empty principal stands for all principals. Unusable holds the mutex for one host at a
+// time, and changes no later choice.
+func (m *Manager) Unusable(principal string, hosts []string) *gatewayapi.RecentResponse {
+	found := &gatewayapi.RecentResponse{Unusable: map[string][]string{}, Causes: map[string][]gatewayapi.SkipCause{}}
 	names, checks := 0, 0
 	for _, host := range hosts {
-		unusable, checked := m.unusableFor(principal, host)
+		unusable, causes, checked := m.unusableFor(principal, host)
 		names += len(unusable)
 		if names > gatewayapi.MaxUnusable {
 			break
 		}
 
-		byHost[host] = unusable
+		found.Unusable[host], found.Causes[host] = unusable, causes
 		checks += checked
 		if checks >= maxViewChecks {
 			break
 		}
 	}
-	return byHost
+	return found
 }
 
-// unusableFor returns the available proxies that requests of principal to host would not use, and
-// how many proxies it has checked. If principal is empty, it returns those that no principal that
-// crawls host would use.
-func (m *Manager) unusableFor(principal, host string) (names []string, checked int) {
+// unusableFor returns the available proxies that requests of principal to host would not use, their
+// causes, and how many proxies it has checked. If principal is empty, it returns those that no
+// principal that crawls host would use.
+func (m *Manager) unusableFor(principal, host string) (names []string, causes []gatewayapi.SkipCause, checked int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -52,11 +52,11 @@ func (m *Manager) unusableFor(principal, host string) (names []string, checked i
 	}
 
 	for p := range m.view.Proxies() {
-		if p.Spec.Available && !slices.ContainsFunc(crawls, func(c *candidates) bool { return c.wouldPick(p) }) {
-			names = append(names, p.Spec.Name)
+		if p.Spec.Available && !slices.ContainsFunc(crawls, func(c *candidates) bool { return c.skips(p) == "" }) {
+			names, causes = append(names, p.Spec.Name), append(causes, crawls[0].skips(p))
 		}
 	}
-	return names, len(crawls) * m.view.Available()
+	return names, causes, len(crawls) * m.view.Available()
 }
 
 // crawlersOf returns principal or, if that is empty, the principals that have recently crawled
@@ -89,13 +89,26 @@ func (m *Manager) ordinaryRequest(principal, host string, now time.Time) *candid
 	return s.candidatesLocked(&Need{}, now)
 }
 
-// wouldPick reports whether p gets its share of the requests that reach its tier. A proxy gets no
-// share if it is used only when no other is left, or if the site has blocked its group of proxies
-// and it may only carry the trial request that tests the block.
-func (c *candidates) wouldPick(p *inventory.Proxy) bool {
-	e := anyExitOf(p)
-	if !c.isEligible(e, forViews) || c.standing(e).Trial {
-		return false
+// skips says why p gets no share of the requests that reach its tier, or returns "". A proxy gets none
+// if it is used only when no other is left, or if the site has blocked its group of proxies and it may
+// only carry the trial request that tests the block.
+func (c *candidates) skips(p *inventory.Proxy) gatewayapi.SkipCause {
+	found, standing := c.eligible(anyExitOf(p), forViews), c.standing(anyExitOf(p))
+	switch {
+	case found == wrongTier:
+		return gatewayapi.SkipsForTier
+	case found == unpaid:
+		return gatewayapi.SkipsForBudget
+	case found == inCooldown:
+		return gatewayapi.SkipsForCooldown
+	case isRefused(standing), standing.Trial:
+		return gatewayapi.SkipsRefused
+	case found == heldBack, isPausedByVendor(c, p):
+		return gatewayapi.SkipsPaused
+	case standing.Rests:
+		return gatewayapi.SkipsResting
+	case found != noObstacle, c.isSecondChoice(p), c.isAvoided(p):
+		return gatewayapi.SkipsFailing
 	}
-	return !c.isSecondChoice(p) && !c.isAvoided(p)
+	return ""
 }

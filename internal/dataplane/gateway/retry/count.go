@@ -146,18 +146,23 @@ func (r *run) recordRule(kind Kind, a *Action) {
 	}
 }
 
-// noteRefusal tells the request's epx run if the proxy has refused the tunnel for the last try, which
-// has failed with cause. A proxy that is only full does not count.
+// noteRefusal tells the usage and the request's epx run if the proxy has refused the tunnel for the last
+// try, which has failed with cause. A proxy that is only full does not count.
 func (r *run) noteRefusal(cause *message.Failure) {
-	switch f := r.last.Fault; {
-	case cause != failure.UpstreamRefused, f.Progress >= transport.Sent:
+	f := r.last.Fault
+	status := f.Status
+	switch {
+	case cause != failure.UpstreamRefused, f.Progress >= transport.Sent, f.Busy && !f.Unpaid:
+		return
 	case f.Unpaid:
-		r.req.Tracked.RefusedByProxy(http.StatusPaymentRequired)
-	case f.Busy:
+		status = http.StatusPaymentRequired
 	case f.SOCKS:
-		r.req.Tracked.RefusedByProxy(0)
-	default:
-		r.req.Tracked.RefusedByProxy(f.Status)
+		status = 0
+	}
+
+	r.req.Tracked.RefusedByProxy(status)
+	if r.state.Binding != Pinned {
+		r.o.Usage.AddProxyRefusal(r.current.UsageKey(), status)
 	}
 }
 
