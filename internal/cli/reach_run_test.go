@@ -19,12 +19,14 @@ import (
 func publishRun(t *testing.T, api string) (withdraw func()) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	dir, err := runrecord.DefaultDir()
-	if err == nil {
-		withdraw, err = dir.Publish(runrecord.Record{API: api, Token: "token", Namespace: "default", Program: "scrapy"})
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	record, err := dir.Publish(runrecord.Record{API: api, Token: "token", Namespace: "default", Program: "scrapy"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	withdraw = func() { record.End(runrecord.Ending{}) }
 	t.Cleanup(withdraw)
 	return withdraw
 }

@@ -18,9 +18,6 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
-	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -29,10 +26,7 @@ import (
 )
 
 func TestConsole_InChromium(t *testing.T) {
-	if _, err := exec.LookPath("chromium"); err != nil || os.Getenv("BENCH") == "" {
-		t.Skip("runs in make test-console, and needs chromium")
-	}
-
+	needsChromium(t)
 	w := newWorld(t, 3)
 	w.repeat(20*time.Millisecond, func() { w.fetch(w.env["ORIGIN"]) })
 	w.repeat(time.Second, func() { w.fetch(w.env["ORIGIN"], "session=cart") })
@@ -59,6 +53,7 @@ func TestConsole_InChromium(t *testing.T) {
 	readOnly.awaitText("main", "Rotation budget")
 	readOnly.awaitValue("document.querySelector('main form') === null", "true")
 
+	w.readWithoutWriting()
 	w.limitToUsersPermissions()
 }
 
@@ -69,7 +64,8 @@ func (b *browser) visitEveryPage() {
 		for _, page := range [][3]string{
 			{"/", "#tiles", "3 of 3 desired"}, {"/pools", "main", "3 ready of 3 desired"}, {"/sites", "#sites", "127.0.0.1 3 of 3"}, {"/principals", "#holders", "1 cart"},
 			{"/costs", "#bill", "127.0.0.1"},
-			{"/providers", "#providers", "local local Ready 1 of 1 3"}, {"/connect", "#matching", "3 available proxies match"}, {"/proxies", "#proxies", member.ExitAddress},
+			{"/providers", "#providers", "local local Ready 1 of 1 3"}, {"/providers", "#backends", "as of"},
+			{"/connect", "#matching", "3 available proxies match"}, {"/proxies", "#proxies", member.ExitAddress},
 			{"/proxies/default/" + member.Name, "#conditions", "Healthy True ProbeSucceeded"},
 		} {
 			// The first link leads to the page that is already open, so its text does not show that
@@ -226,7 +222,9 @@ func (b *browser) scaleCordonAndRotate() {
 	b.awaitText("#head", "Available")
 	b.click("[action$='/rotate'] button")
 	b.confirm("Rotate " + name + "?")
-	b.awaitText("main", "There is no proxy "+name)
+	b.awaitText("main", name+" has left its pool")
+	b.click("#gone a")
+	b.awaitText("#proxies", "All 4")
 	if members := b.members(); len(members) != 4 || slices.ContainsFunc(members, func(p client.Proxy) bool { return p.Name == name }) {
 		b.Errorf("after the rotation of %s, the members are %v", name, members)
 	}
@@ -251,32 +249,4 @@ func (b *browser) surviveOperatorOutage() {
 		b.awaitText("#proxies", exit)
 	}()
 	b.awaitText("#status", "Live")
-}
-
-// limitToUsersPermissions opens a console for a user who may only list the pools of one namespace.
-func (w *world) limitToUsersPermissions() {
-	name := metav1.ObjectMeta{Namespace: "default", Name: "viewer"}
-	w.must(w.kube.Create(w.Context(), &rbacv1.Role{
-		ObjectMeta: name, Rules: []rbacv1.PolicyRule{{APIGroups: []string{v1alpha1.Group}, Resources: []string{"proxypools"}, Verbs: []string{"list"}}},
-	}))
-	w.must(w.kube.Create(w.Context(), &rbacv1.RoleBinding{
-		ObjectMeta: name, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "viewer"}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "viewer"}},
-	}))
-
-	config, err := clientcmd.LoadFromFile(w.env["KUBECONFIG"])
-	w.must(err)
-	for _, user := range config.AuthInfos {
-		user.Impersonate = "viewer"
-	}
-	file := filepath.Join(w.dir, "viewer")
-	w.must(clientcmd.WriteToFile(*config, file))
-
-	w.environ = append(w.environ, "DISCOVERY_TOKEN="+w.env["DISCOVERY_TOKEN"])
-	b := w.browse(w.start("console", "--kubeconfig", file, "--api", w.env["EGRESS_API"]))
-	b.visit("/providers")
-	b.awaitText("main", `User "viewer" cannot list`)
-	b.visit("/pools")
-	b.click("[action$='/scale'] button")
-	b.confirm("Scale shop")
-	b.awaitText("#toast", `User "viewer" cannot patch`)
 }

@@ -4,8 +4,12 @@ package console
 
 import (
 	"bufio"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -19,20 +23,14 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // TestConsole_ShowsTheCrawlOfARun follows the README, with one terminal for epx run and one for epx
 // console.
 func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
-	if _, err := exec.LookPath("chromium"); err != nil || os.Getenv("BENCH") == "" {
-		t.Skip("runs in make test-console, and needs chromium")
-	}
-
-	dir := t.TempDir()
-	w := &world{T: t, bin: filepath.Join(dir, "bin"), dir: dir, environ: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir}}
-	w.must(programs.Install(t.Context(), w.bin, "epx"))
+	needsChromium(t)
+	w := newHost(t)
 
 	// The pages are small until the test wants the budget of 2.5 MB to be spent.
 	var pageSize atomic.Int64
@@ -43,7 +41,7 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 		}
 	})
 
-	proxy, list := netip.MustParseAddrPort(ports.Address(t)), filepath.Join(dir, "list.txt")
+	proxy, list := netip.MustParseAddrPort(ports.Address(t)), filepath.Join(w.dir, "list.txt")
 	w.serveProxy(proxy, strings.TrimPrefix(site, "http://"))
 	w.must(os.WriteFile(list, []byte(proxy.String()), 0o600))
 
@@ -63,13 +61,76 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 	b.returnFromBookmark("/sites/shop.example", "/item/")
 
 	pageSize.Store(1e6)
-	b.awaitValue("document.querySelector('#offline').hidden", "false")
+	b.awaitText("#ending", "The run has ended budget spent")
+	b.awaitText("#ending", "the run has reached its --budget")
 	b.awaitText("main", "/item/")
 	if err := console.Wait(); err != nil {
 		t.Errorf("epx console: %v", err)
 	}
 	if err := run.Wait(); run.ProcessState.ExitCode() != exit.BudgetSpent {
 		t.Errorf("epx run has ended with %v", err)
+	}
+}
+
+// TestConsole_AgreesWithTheCommandsAndTheSummary crawls through four proxies. All refuse one host, and
+// one drops most of its tunnels.
+func TestConsole_AgreesWithTheCommandsAndTheSummary(t *testing.T) {
+	needsChromium(t)
+	w := newHost(t)
+	site := httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		out.Header().Set("Connection", "close")
+		fmt.Fprint(out, "the page ", r.URL)
+	}))
+	t.Cleanup(site.Close)
+	ca := filepath.Join(w.dir, "ca.pem")
+	w.must(os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: site.Certificate().Raw}), 0o600))
+
+	var proxies []string
+	var tunnels atomic.Int64
+	for i := range 4 {
+		proxy := servers.Site(t, servers.AnyPort, func(out http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method != http.MethodConnect: // A probe passes.
+			case r.Host != "example.com:443":
+				out.WriteHeader(http.StatusForbidden)
+			case i == 0 && tunnels.Add(1)%10 >= 3:
+				panic(http.ErrAbortHandler)
+			default:
+				servers.Tunnel(out, site.Listener.Addr().String())
+			}
+		})
+		proxies = append(proxies, strings.TrimPrefix(proxy, "http://"))
+	}
+	list, stop, file := filepath.Join(w.dir, "list.txt"), filepath.Join(w.dir, "stop"), filepath.Join(w.dir, "summary.json")
+	w.must(os.WriteFile(list, []byte(strings.Join(proxies, "\n")), 0o600))
+
+	const crawl = `curl -s 'https://example.com/item/[1-300]' >/dev/null; while [ ! -e "$0" ]; do curl -s https://bank.example/; done`
+	run := w.command("run", "--proxies", list, "--inspect", "--probe-url", "http://probe.example/", "--summary-file", file, "--site-ca-file", ca,
+		"--", "sh", "-c", crawl+"; true", stop)
+	w.startInTerminal(run, "to watch this run")
+	b := w.browse(w.start("console", "--run"))
+
+	refusal, flaky := "the proxies refuse bank.example with status 403", "1 proxy is flaky: "+proxies[0]
+	b.awaitText("#speed", refusal)
+	b.awaitText("#speed", "bank.example No page")
+	b.awaitText("main", flaky)
+	w.awaitOutput(refusal, "status", "--run")
+	w.awaitOutput(flaky, "status", "--run")
+	w.awaitOutput(refusal, "top", "--run")
+	w.awaitOutput(`"ok": 300,`, "status", "--run", "-o", "json")
+	b.visit("/proxies")
+	b.awaitText("#proxies", proxies[0]+" Available flaky")
+	b.visit("/sites")
+	b.awaitValue("document.getElementById('site:example.com').cells[2].innerText", "300")
+
+	b.awaitValue("Object.defineProperty(document, 'hidden', { value: true }).hidden", "true") // Such a page does not poll.
+	w.must(os.WriteFile(stop, nil, 0o600))
+	w.must(run.Wait())
+	var summary struct{ Messages []string }
+	data, err := os.ReadFile(file)
+	w.must(errors.Join(err, json.Unmarshal(data, &summary)))
+	for _, text := range append(summary.Messages, "The run has ended", "300 pages", refusal, flaky) {
+		b.awaitText("#ending", text)
 	}
 }
 

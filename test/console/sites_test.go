@@ -101,7 +101,8 @@ func (b *browser) followBlockedSite() {
 	b.click("#bill a[href*='by=group']")
 	b.awaitText("#bill", "default/proxy/acme 0.")
 	b.epx("create", "budget", "acme", "--limit", "0.0001/day")
-	b.awaitText("#budgets", "acme default Spent 100%")
+	b.awaitText("#budgets", "acme default Spent")
+	b.awaitText("#budgets", "a day, counted since")
 
 	b.do(chromedp.EmulateViewport(375, 800))
 	for _, page := range [][3]string{

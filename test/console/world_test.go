@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -30,6 +31,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -83,6 +85,32 @@ func newWorld(t *testing.T, poolSize int) *world {
 
 	w.epx("create", "pool", "shop", "--provider=local", "--replicas", strconv.Itoa(poolSize), "--port", strconv.Itoa(ports.Reserve(t)), "--attr", "country=de")
 	return w
+}
+
+func needsChromium(t *testing.T) {
+	if _, err := exec.LookPath("chromium"); err != nil || os.Getenv("BENCH") == "" {
+		t.Skip("runs in make test-console, and needs chromium")
+	}
+}
+
+// newHost returns a world in which nothing runs yet.
+func newHost(t *testing.T) *world {
+	dir := t.TempDir()
+	w := &world{T: t, bin: filepath.Join(dir, "bin"), dir: dir, environ: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir}}
+	w.must(programs.Install(t.Context(), w.bin, "epx"))
+	return w
+}
+
+// awaitOutput waits until a command prints a text, ignoring how words are spaced.
+func (w *world) awaitOutput(want string, args ...string) {
+	w.Helper()
+	eventually.Succeeds(w, fmt.Sprint("epx ", args), func() error {
+		out, err := w.command(args...).CombinedOutput()
+		if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+			return fmt.Errorf("%q is not in %s (%w)", want, out, err)
+		}
+		return nil
+	})
 }
 
 func (w *world) must(err error) {

@@ -56,12 +56,14 @@ func (in *Installation) API(ctx context.Context) (*API, error) {
 	return in.api, nil
 }
 
+func givenToken() string { return strings.TrimSpace(os.Getenv("DISCOVERY_TOKEN")) }
+
 func (in *Installation) connect(ctx context.Context) (*API, error) {
 	if in.run != nil {
 		return connectToRun(in.run)
 	}
 
-	o := client.Options{BaseURL: in.flags.apiURL, Token: strings.TrimSpace(os.Getenv("DISCOVERY_TOKEN"))}
+	o := client.Options{BaseURL: in.flags.apiURL, Token: givenToken()}
 	dir, up, err := in.Local()
 	if err != nil && in.flags.apiURL == "" {
 		return nil, err

@@ -147,12 +147,20 @@ func (in *Installation) LocalPrincipals() []string {
 	return nil
 }
 
-// LocalConsole returns a link to the console of epx up or epx serve, or "" if commands use another API.
+// LocalConsole returns a link to the console of epx up or epx serve, which is the administrator's. It
+// returns "" if commands use another API or another principal's token.
 func (in *Installation) LocalConsole() string {
-	if _, up := in.Host(); up != nil {
+	if _, up := in.Host(); up != nil && !in.ActsAsPrincipal() {
 		return up.ConsoleLink()
 	}
 	return ""
+}
+
+// ActsAsPrincipal reports whether commands use the epx up or epx serve of this host with another token
+// than its own, as after epx env --as.
+func (in *Installation) ActsAsPrincipal() bool {
+	_, up := in.Host()
+	return up != nil && givenToken() != "" && givenToken() != up.Token
 }
 
 // usesAPIOf reports whether up is running, and --api names no other API.

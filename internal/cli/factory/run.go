@@ -40,6 +40,9 @@ func (in *Installation) RunFlag() string {
 	return " --run=" + strconv.Itoa(in.run.PID)
 }
 
+// Run returns the epx run that commands are meant for, or nil.
+func (in *Installation) Run() *runrecord.Run { return in.run }
+
 func connectToRun(run *runrecord.Run) (*API, error) {
 	// Any program can take the port of a run that has ended. A run that is still there after the
 	// dial has had the port during it.

@@ -3,11 +3,9 @@ package report
 import (
 	"context"
 	"fmt"
-	"math/big"
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -17,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
@@ -57,25 +56,13 @@ func budgetCells(in *factory.Installation, b v1alpha1.Budget) []any {
 	}
 }
 
-// Spending returns what b has spent in the unit of its limit, and as a share of it. Admission has
-// checked the limit.
+// Spending returns what b has spent in the unit of its limit, and as a share of it.
 func Spending(b *v1alpha1.Budget) (spent, share string) {
+	amount, _ := diagnosis.Spending(b)
 	if b.Spec.MaxBytes != "" {
-		limit, _ := resource.ParseQuantity(string(b.Spec.MaxBytes))
-		return output.Volume(b.Status.SpentBytes), percent(b.Status.SpentBytes, limit.Value())
+		return output.Volume(amount), diagnosis.SpentShare(b)
 	}
-	limit, _ := money.Parse(string(b.Spec.MaxCost))
-	cost, _ := money.Parse(b.Status.SpentCost)
-	return cost.Brief(), percent(int64(cost), int64(limit))
-}
-
-// percent rounds down, so that only a spent Budget shows 100%.
-func percent(part, whole int64) string {
-	if whole == 0 {
-		return "100%"
-	}
-	n := new(big.Int).Mul(big.NewInt(part), big.NewInt(100))
-	return n.Quo(n, big.NewInt(whole)).String() + "%"
+	return money.Amount(amount).Brief(), diagnosis.SpentShare(b)
 }
 
 // budgetFaults returns the conditions that say why b limits less than it should.

@@ -1,5 +1,5 @@
 // Package apiobjects reads Sites and Budgets through the HTTP API, for those who have no access to
-// Kubernetes. The objects have no metadata but their names.
+// Kubernetes. The objects have no metadata but their names, and the creation time of a Budget.
 package apiobjects
 
 import (
@@ -44,7 +44,7 @@ func decodeAll[T any](
 
 		var decoded T
 		metadata, spec, status := parts(&decoded)
-		*metadata = metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}
+		*metadata = metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name, CreationTimestamp: metav1.NewTime(o.CreatedAt)}
 		if err := errors.Join(json.Unmarshal(o.Spec, spec), json.Unmarshal(o.Status, status)); err != nil {
 			return nil, errors.Join(client.ErrBadAnswer, err)
 		}

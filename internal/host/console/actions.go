@@ -15,6 +15,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -83,7 +84,7 @@ func (c *Console) cordon(on bool) act {
 	return func(ctx context.Context, r *http.Request) (string, error) {
 		proxy := &v1alpha1.Proxy{ObjectMeta: metaOf(r)}
 		done := map[bool]string{true: "Cordoned ", false: "Uncordoned "}[on]
-		return done + proxy.Name + ".", c.patch(ctx, proxy, `{"spec":{"cordoned":%t}}`, on)
+		return done + c.labelOf(ctx, keyOf(r)) + ".", c.patch(ctx, proxy, `{"spec":{"cordoned":%t}}`, on)
 	}
 }
 
@@ -100,8 +101,24 @@ func (c *Console) clearCooldown(ctx context.Context, r *http.Request) (string, e
 		return "", errors.New("target is missing")
 	}
 	key := keyOf(r)
-	return "Cleared the cooldown of " + key.Name + ".", c.o.API.ClearCooldowns(ctx,
+	return "Unbanned " + c.labelOf(ctx, key) + ".", c.o.API.ClearCooldowns(ctx,
 		key.Namespace, key.Name, r.PostForm.Get("target"))
+}
+
+// unban does what epx unban --target does.
+func (c *Console) unban(ctx context.Context, r *http.Request) (string, error) {
+	host := r.PathValue("host")
+	return "Unbanned all exits for " + host + ".", c.o.API.ClearTarget(ctx, c.o.Namespace, host)
+}
+
+// labelOf returns how the user knows a proxy.
+func (c *Console) labelOf(ctx context.Context, key kube.ObjectKey) string {
+	for _, p := range c.feeds.proxies.get(ctx).value {
+		if p.Namespace == key.Namespace && p.Name == key.Name {
+			return diagnosis.ProxyLabel(&p, withoutNamespace)
+		}
+	}
+	return key.Name
 }
 
 func (c *Console) password(ctx context.Context, _ *http.Request) (string, error) {

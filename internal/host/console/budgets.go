@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/apiobjects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -23,8 +23,8 @@ type budgetRow struct {
 	*v1alpha1.Budget
 	// Spent and Limit are ready to be shown, as costs or as sizes.
 	Spent, Limit string
-	// Percent is rounded down, so that only a spent Budget shows 100.
-	Percent int64
+	// Used and Allowed are the same as numbers.
+	Used, Allowed int64
 }
 
 // listBudgets returns the most spent first, and none if the cluster has no such kind.
@@ -38,7 +38,7 @@ func (c *Console) listBudgets(ctx context.Context) ([]budgetRow, error) {
 	for i := range budgets {
 		rows[i] = newBudgetRow(&budgets[i])
 	}
-	slices.SortStableFunc(rows, func(a, b budgetRow) int { return cmp.Compare(b.Percent, a.Percent) })
+	slices.SortStableFunc(rows, func(a, b budgetRow) int { return cmp.Compare(b.fraction(), a.fraction()) })
 	return rows, err
 }
 
@@ -54,27 +54,22 @@ func (c *Console) readBudgets(ctx context.Context) ([]v1alpha1.Budget, error) {
 	})
 }
 
-// newBudgetRow ignores parse errors: admission has checked the limit, and a status without a cost
-// means 0.
 func newBudgetRow(b *v1alpha1.Budget) budgetRow {
+	spent, limit := diagnosis.Spending(b)
 	if b.Spec.MaxBytes != "" {
-		limit, _ := resource.ParseQuantity(string(b.Spec.MaxBytes))
-		return budgetRow{
-			b, size(float64(b.Status.SpentBytes)), size(float64(limit.Value())),
-			wholePercent(b.Status.SpentBytes, limit.Value()),
-		}
+		return budgetRow{b, size(float64(spent)), size(float64(limit)), spent, limit}
 	}
-
-	limit, _ := money.Parse(string(b.Spec.MaxCost))
-	spent, _ := money.Parse(b.Status.SpentCost)
-	return budgetRow{b, cost(spent), limit.String(), wholePercent(int64(spent), int64(limit))}
+	return budgetRow{b, money.Amount(spent).Brief(), money.Amount(limit).String(), spent, limit}
 }
 
-func wholePercent(spent, limit int64) int64 {
-	if spent >= limit {
-		return 100
-	}
-	return int64(new(money.Till).Share(100, spent, limit))
+func (b budgetRow) fraction() float64 { return (float64(b.Used) + 1) / (float64(b.Allowed) + 1) }
+
+// Share is as in epx get budgets.
+func (b budgetRow) Share() string { return diagnosis.SpentShare(b.Budget) }
+
+// BeganInPeriod reports whether the Budget has missed the traffic from the start of its period.
+func (b budgetRow) BeganInPeriod() bool {
+	return !b.Refill().IsZero() && b.Status.PeriodStart.Before(&b.CreationTimestamp)
 }
 
 // State follows the operator's verdict, and not the amounts, which it writes less often.

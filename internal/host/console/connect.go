@@ -222,3 +222,10 @@ func (s *snippet) parts(name, gateway, site string) []string {
 	})
 	return strings.Split(code.String(), passwordMark)
 }
+
+// satisfies reports whether the selector key=value matches p, by an attribute, a choice or the
+// observed country.
+func satisfies(p *client.Proxy, key, value string) bool {
+	return policy.Filter{Selector: map[string]string{key: value}}.Matches(p.Namespace,
+		p.Attributes, selectable(p), p.ObservedCountry)
+}

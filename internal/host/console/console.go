@@ -45,6 +45,8 @@ type Options struct {
 	// EventLogs are the files with the conclusions about sites, the oldest first. Only epx up and
 	// epx serve have them.
 	EventLogs []string
+	// Run is nil unless the console shows an epx run.
+	Run *Run
 	// Key verifies the links that Link makes. It is required and secret.
 	Key []byte
 	// ReadOnly removes all actions, including the one that shows the gateway's password.
@@ -63,6 +65,7 @@ type Console struct {
 	proxyFeeds details[kube.ObjectKey, proxyFeeds]
 	siteFeeds  details[string, siteFeeds]
 	links      links
+	ending     runEnding
 	// session is the value of the cookie, and csrf the token of every action. Both last as long as
 	// the process.
 	session, csrf string
@@ -79,7 +82,8 @@ func New(o Options) (*Console, error) {
 
 	c := &Console{
 		o: o, mux: http.NewServeMux(), session: rand.Text(), csrf: rand.Text(), home: "/s/" + rand.Text(),
-		links: links{key: o.Key, notBefore: time.Now(), used: map[string]bool{}},
+		links:  links{key: o.Key, notBefore: time.Now(), used: map[string]bool{}},
+		ending: runEnding{awaiting: make(chan struct{}, maxAwaitingPages), known: make(chan struct{})},
 	}
 	c.feeds = c.newFeeds()
 	c.mux.Handle("GET /{$}", c.page("overview", "Overview", overviewPage))
@@ -98,6 +102,8 @@ func New(o Options) (*Console, error) {
 	c.mux.Handle("POST /proxies/{namespace}/{name}/uncordon", c.action(c.cordon(false)))
 	c.mux.Handle("POST /proxies/{namespace}/{name}/rotate", c.action(c.rotate))
 	c.mux.Handle("POST /proxies/{namespace}/{name}/clear", c.action(c.clearCooldown))
+	c.mux.Handle("POST /sites/{host}/unban", c.action(c.unban))
+	c.mux.HandleFunc("GET /ending", c.awaitEnding)
 	c.mux.Handle("POST /connect/password", c.action(c.password))
 	return c, nil
 }
@@ -111,9 +117,14 @@ func (c *Console) Serve(ctx context.Context, l net.Listener) error {
 		WriteTimeout:      time.Minute,
 		MaxHeaderBytes:    64 << 10,
 	}
-	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
+	stopped := make(chan struct{})
+	defer context.AfterFunc(ctx, func() {
+		defer close(stopped)
+		c.stop(context.WithoutCancel(ctx), s)
+	})()
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
+	<-stopped
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -28,7 +29,8 @@ type feeds struct {
 	blocked   *feed[[]client.BlockedGroup]
 	paced     *feed[[]client.PacedTarget]
 	// troubled has the sites in trouble by host.
-	troubled *feed[troubledSites]
+	troubled      *feed[troubledSites]
+	proxyFindings *feed[[]client.ProxyFinding]
 	// access has no password.
 	access *feed[client.Access]
 	// usage is by window.Name.
@@ -67,6 +69,11 @@ func (c *Console) newFeeds() feeds {
 		blocked:  &feed[[]client.BlockedGroup]{what: "blocked groups", fetch: c.listBlockedGroups},
 		paced:    &feed[[]client.PacedTarget]{what: "paced sites", fetch: api.PacedTargets},
 		troubled: &feed[troubledSites]{what: "current traffic", leastPause: time.Second, fetch: c.listTroubledSites},
+		proxyFindings: &feed[[]client.ProxyFinding]{what: "findings about proxies", leastPause: time.Second,
+			fetch: func(ctx context.Context) ([]client.ProxyFinding, error) {
+				status, err := api.SiteStatus(ctx)
+				return slices.DeleteFunc(status.ProxyFindings, func(f client.ProxyFinding) bool { return !c.shows(f.Namespace) }), err
+			}},
 		access: &feed[client.Access]{what: "the gateway's address",
 			fetch: func(ctx context.Context) (client.Access, error) {
 				access, err := api.Access(ctx)

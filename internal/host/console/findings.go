@@ -37,8 +37,10 @@ func (s *siteRow) findings() (found []finding) {
 	}
 
 	if s.Exits > 0 && s.toneOfExits() != "ok" && len(s.Blocked) == 0 {
-		cause := fmt.Sprintf("%s of %s are held back because of bans, rate limits, failures, a Budget or the Site’s maxTier.",
-			count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
+		cause := fmt.Sprintf("%s of %s are held back.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
+		if known := s.Now.Exits; known != nil && len(known.Causes) > 0 {
+			cause = diagnosis.SkippedProxies(known.Causes) + "."
+		}
 		note(s.toneOfExits(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
 	}
 
@@ -60,7 +62,7 @@ func (s *siteRow) findings() (found []finding) {
 	}
 
 	if s.failsAll() || s.Failures >= minTrouble && s.Failures*troubleShare >= s.Connections {
-		cause := "The gateway or the site returned an error, a body broke off, or the client left. The recent requests show which."
+		cause := "The recent requests below show why."
 		note("warn", percent(float64(s.Failures), float64(s.Connections))+" of the requests to "+s.Key+" fail", cause)
 	}
 

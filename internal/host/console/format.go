@@ -63,6 +63,8 @@ func functions() template.FuncMap {
 		"prohibition": prohibition,
 		"clip":        clip,
 		"clipLong":    func(text string) string { return clipTo(text, maxLongText) },
+		"words":       func(name string) string { return strings.ReplaceAll(name, "_", " ") },
+		"trait":       diagnosis.ProxyTrait,
 		"lower":       strings.ToLower,
 		"windows":     windows,
 		"list":        func(values ...any) []any { return values },

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -12,7 +13,7 @@ func overviewPage(v *view) any {
 	sites := readSites(v, proxies)
 	rows := sites.sorted()
 	// Counting takes time for each site, so only the first have their exits checked.
-	worst := worstFirst(sites.exits.count(rows[:min(len(rows), 25)]))
+	worst := worstFirst(sites.exits.count(notable(rows, 25)))
 	var queued int64
 	for _, row := range rows {
 		queued += row.Queued()
@@ -23,7 +24,10 @@ func overviewPage(v *view) any {
 		if proxies[i].Unavailable == "" {
 			available++
 		}
-		leases, open = leases+proxies[i].ActiveLeases, open+proxies[i].OpenConnections
+		open += proxies[i].OpenConnections
+	}
+	for _, h := range fromAPI(v, v.c.feeds.holders) { // Only an observer gets those of other principals.
+		leases += h.Leases
 	}
 	attention := readAttention(v)
 	// The Budget of a few principals says little about the whole day's cost. It needs attention
@@ -34,7 +38,10 @@ func overviewPage(v *view) any {
 	return map[string]any{
 		"Empty": len(proxies)+len(pools) == 0, "Available": available,
 		"Desired": desired(proxies, pools), "Leases": leases, "Open": open,
-		"Queued": queued, "Cooldowns": len(sites.cooldowns), "Sites": worst[:min(len(worst), 6)],
+		"Queued": queued, "Cooldowns": len(sites.cooldowns), "Sites": notable(worst, 6),
+		// The gateways count connections by proxy, so they include those of other principals.
+		"SeesAll":        fromAPI(v, v.c.feeds.access).Observer,
+		"Findings":       diagnosis.Proxies(peek(v, v.c.feeds.proxyFindings).value, withoutNamespace),
 		"Attention":      pageOf(v, "attention", attention.Rows, 5),
 		"AttentionKnown": attention.Known,
 		"Today":          today(v, client.UsageBySite), "Budgets": budgets[:min(len(budgets), 1)],

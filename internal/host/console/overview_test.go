@@ -57,7 +57,7 @@ func TestWithoutKubernetes_PagesHaveOnlyColumnsThatSaySomething(t *testing.T) {
 	x.carry(gatewayapi.Usage{Proxy: "crawl/a", Principal: "default", Target: "shop.example", Connections: 1})
 	x.open(func(o *Options) { o.Kube = nil })
 
-	x.shows("/proxies", "Proxy State Latency Open Data Cooldowns a Available")
+	x.shows("/proxies", "Proxy State Latency Open Data Kept from a Available")
 	x.shows("/principals", "Principal Sessions Proxies held", "Principal Proxy Sessions default a cart")
 	x.shows("/sites/shop.example", "Group State Traffic now In cooldown a proxy")
 	for _, path := range []string{"/", "/proxies", "/proxies/crawl/a", "/sites", "/principals"} {
@@ -72,5 +72,5 @@ func TestWithoutKubernetes_PagesHaveOnlyColumnsThatSaySomething(t *testing.T) {
 		p.Tier = 1
 		p.Cap = 2
 	})
-	x.shows("/proxies", "Proxy State Exit Tier Latency Open Leases Data Cooldowns Attributes a crawl")
+	x.shows("/proxies", "Proxy State Exit Tier Latency Open Leases Data Kept from Attributes a crawl")
 }

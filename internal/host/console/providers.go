@@ -39,6 +39,8 @@ func (p providerRow) Problems() []metav1.Condition {
 type backendRow struct {
 	*v1alpha1.ProviderTarget
 	Provider string
+	// Checked is when the details, such as the free slots, were reported. It can be nil.
+	Checked *metav1.Time
 }
 
 func providersPage(v *view) any {
@@ -54,7 +56,7 @@ func providersPage(v *view) any {
 		p := &providers[i]
 		rows = append(rows, providerRow{p, proxies[p.Name]})
 		for j, target := range p.Status.Targets {
-			switch row := (backendRow{&p.Status.Targets[j], p.Name}); {
+			switch row := (backendRow{&p.Status.Targets[j], p.Name, p.Status.CheckedTime}); {
 			case only != "" && only != p.Name:
 			case target.Ready:
 				ready = append(ready, row)

@@ -19,6 +19,9 @@ type badge struct{ Label, Tone string }
 var (
 	stateAvailable = badge{"Available", "ok"}
 	stateCooldown  = badge{"Cooldown", "warn"}
+	statePaused    = badge{"Paused", "warn"}
+	stateResting   = badge{"Resting", "warn"}
+	stateRefused   = badge{"Refused", "bad"}
 	stateStarting  = badge{"Starting", "idle"}
 	stateCordoned  = badge{"Cordoned", "idle"}
 	stateDraining  = badge{"Draining", "idle"}
@@ -53,6 +56,9 @@ type proxyRow struct {
 	State     badge
 	Usage     client.Usage
 	Cooldowns []client.Cooldown
+	HeldBack  []heldBack
+	// Traits are what the gateways have found, such as flaky.
+	Traits []string
 }
 
 func proxyRows(v *view) []*proxyRow {
@@ -63,13 +69,26 @@ func proxyRows(v *view) []*proxyRow {
 		cooldowns[key] = append(cooldowns[key], cd)
 	}
 
-	rows := make([]*proxyRow, len(proxies))
+	traits := map[string][]string{}
+	for _, f := range peek(v, v.c.feeds.proxyFindings).value {
+		key := f.Namespace + "/" + f.Name
+		traits[key] = append(traits[key], f.Trait)
+	}
+
+	rows, held := make([]*proxyRow, len(proxies)), peek(v, v.c.feeds.troubled).value.heldBack
 	for i := range proxies {
 		p := &proxies[i]
 		key := p.Namespace + "/" + p.Name
-		rows[i] = &proxyRow{Proxy: p, Key: key, State: stateOf(p), Usage: usage[key], Cooldowns: cooldowns[key]}
-		if rows[i].State == stateAvailable && len(cooldowns[key]) > 0 {
-			rows[i].State = stateCooldown
+		r := &proxyRow{
+			Proxy: p, Key: key, State: stateOf(p), Usage: usage[key],
+			Cooldowns: cooldowns[key], HeldBack: held[key], Traits: traits[key],
+		}
+		switch rows[i] = r; {
+		case r.State != stateAvailable:
+		case len(r.Cooldowns) > 0:
+			r.State = stateCooldown
+		case len(r.HeldBack) > 0:
+			r.State = r.HeldBack[0].State
 		}
 	}
 	return rows
@@ -101,45 +120,11 @@ func selectable(p *client.Proxy) policy.Choices {
 	return p.Rotating.Choices
 }
 
-// satisfies reports whether the selector key=value matches p, by an attribute, a choice or the
-// observed country.
-func satisfies(p *client.Proxy, key, value string) bool {
-	return policy.Filter{Selector: map[string]string{key: value}}.Matches(p.Namespace,
-		p.Attributes, selectable(p), p.ObservedCountry)
-}
-
-// matches reports whether r fits every term: key=value is an exact attribute, choice, group,
-// namespace or provider, and anything else is part of any name.
-func (r *proxyRow) matches(terms []string) bool {
-	return !slices.ContainsFunc(terms, func(term string) bool {
-		if key, value, exact := strings.Cut(term, "="); exact {
-			return !satisfies(r.Proxy, key, value) && r.Group != key+"/"+value &&
-				(key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
-		}
-
-		term = strings.ToLower(term)
-		contains := func(text string) bool { return strings.Contains(strings.ToLower(text), term) }
-		for _, value := range r.Attributes {
-			if contains(value) {
-				return false
-			}
-		}
-
-		for _, values := range selectable(r.Proxy) {
-			if slices.ContainsFunc(values, contains) {
-				return false
-			}
-		}
-		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.ObservedCountry, r.Address(), r.Provider},
-			contains)
-	})
-}
-
-// inState reports whether r passes the filter for a state. A proxy in cooldown is also available,
-// as it is on the overview.
+// inState reports whether r passes the filter for a state. A proxy that only some sites cannot use is
+// also available, as it is on the overview.
 func (r *proxyRow) inState(wanted string) bool {
 	return wanted == "" || strings.EqualFold(wanted, r.State.Label) ||
-		r.State == stateCooldown && strings.EqualFold(wanted, stateAvailable.Label)
+		r.Unavailable == "" && strings.EqualFold(wanted, stateAvailable.Label)
 }
 
 type stateFilter struct {
@@ -148,7 +133,7 @@ type stateFilter struct {
 }
 
 func proxiesPage(v *view) any {
-	rows, terms := proxyRows(v), strings.Fields(clip(v.Query.Get("q")))
+	rows, terms := proxyRows(v), searchTerms(v.Query.Get("q"))
 	known := len(rows)
 	rows = slices.DeleteFunc(rows, func(r *proxyRow) bool { return !r.matches(terms) })
 	found, counts, wanted := len(rows), map[badge]int{}, v.Query.Get("state")
@@ -156,10 +141,11 @@ func proxiesPage(v *view) any {
 		counts[r.State]++
 	}
 
-	counts[stateAvailable] += counts[stateCooldown]
+	counts[stateAvailable] += counts[stateCooldown] + counts[statePaused] + counts[stateResting] + counts[stateRefused]
 	var filters []stateFilter
 	for _, state := range []badge{
-		stateAvailable, stateCooldown, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining,
+		stateAvailable, stateCooldown, statePaused, stateResting, stateRefused,
+		stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining,
 	} {
 		if counts[state] > 0 || strings.EqualFold(state.Label, wanted) {
 			filters = append(filters, stateFilter{state, counts[state]})
@@ -168,6 +154,7 @@ func proxiesPage(v *view) any {
 
 	rows = slices.DeleteFunc(rows, func(r *proxyRow) bool { return !r.inState(wanted) })
 	sortProxies(rows, v.Query.Get("sort"))
+	rows = exactFirst(rows, terms)
 	return map[string]any{
 		"Known":   known,
 		"Found":   found,
@@ -189,7 +176,7 @@ func sortProxies(rows []*proxyRow, order string) {
 		"leases":    func(a, b *proxyRow) int { return cmp.Compare(a.ActiveLeases, b.ActiveLeases) },
 		"open":      func(a, b *proxyRow) int { return cmp.Compare(a.OpenConnections, b.OpenConnections) },
 		"bytes":     func(a, b *proxyRow) int { return cmp.Compare(a.Bytes(), b.Bytes()) },
-		"cooldowns": func(a, b *proxyRow) int { return cmp.Compare(len(a.Cooldowns), len(b.Cooldowns)) },
+		"cooldowns": func(a, b *proxyRow) int { return cmp.Compare(len(a.Sites()), len(b.Sites())) },
 	}[column]
 	if compare == nil {
 		return

@@ -233,8 +233,9 @@ func sitePage(v *view) any {
 		"Timeline": newTimeline(readAPI(v, f.history[v.Window.Name]), v.Window.length, v.Window.siteStep),
 		"Groups":   pageOf(v, "groups", siteGroups(fromAPI(v, v.c.feeds.groups), site, cooldowns, now.Total.Groups), 8),
 		"Budgets":  peek(v, v.c.feeds.budgets).value, "Cooldowns": pageOf(v, "cooldowns", cooldowns, 10),
-		"Hours":  pageOf(v, "hours", fromAPI(v, f.hours), pastRows),
-		"Events": pageOf(v, "events", fromAPI(v, f.events), pastRows),
-		"Recent": fromAPI(v, f.requests[result]), "Result": result, "Results": resultFilters(),
+		"HeldBack": pageOf(v, "held", v.c.heldBackAt(site.Now), 10),
+		"Hours":    pageOf(v, "hours", fromAPI(v, f.hours), pastRows),
+		"Events":   pageOf(v, "events", fromAPI(v, f.events), pastRows),
+		"Recent":   fromAPI(v, f.requests[result]), "Result": result, "Results": resultFilters(),
 	}
 }

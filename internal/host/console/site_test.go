@@ -123,7 +123,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 		t.Error("the filter lets a good request through")
 	}
 
-	x.shows("/sites", "shop.example 1 of 3 100 0% 20% 1.50",
+	x.shows("/sites", "shop.example 1 of 3 100 – 0% 20% 1.50",
 		"per exit, learned", "205 MB 0 0.8200", "shop.example pool/own crawl 5h")
 	x.shows("/sites/news.example", "25% of the requests to news.example fail.",
 		"Not inspected 30, Failed 10", "Only inspected requests show this")
@@ -183,7 +183,7 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 	x.open(nil)
 	x.shows("/costs", "Total 0.8200 140 requests", "Per 1,000 pages 10.2500",
 		"team crawl Spent 100% 2 GB of 2 GB a month", "All proxies for reader",
-		"acme crawl Nearly spent 82% 0.8300 of 1 a day",
+		"acme crawl Nearly spent 82% 0.8299 of 1 a day",
 		"shop.example 0.8200 100% 100 80 205 MB 0.8200 0 10.2500 news.example unknown 0% 40 – 1 kB")
 	x.shows("/costs?by=group&period=month", "crawl/source/acme 0.8200", "crawl/pool/own unknown")
 	x.shows("/costs?by=principal&period=7d&q=READ", "pages reader unknown 0% 40")
@@ -199,7 +199,7 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 
 	x.putBudget("once", v1alpha1.BudgetReasonAvailable,
 		v1alpha1.BudgetSpec{Period: "Run", MaxCost: "5"}, v1alpha1.BudgetStatus{SpentCost: "1"})
-	x.shows("/costs", "1.0000 of 5 a run Never")
+	x.shows("/costs", "1 of 5 a run Never")
 }
 
 func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {
@@ -213,11 +213,11 @@ func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {
 		v1alpha1.BudgetStatus{SpentBytes: 1000})
 	x.open(nil)
 	x.shows("/", "Requests 140 7.1% failed · 14.3% blocked 0 open connections",
-		"Cost today 0.8200 Budget all: 12.0000 of 100 a month")
+		"Cost today 0.8200 Budget all: 12 of 100 a month")
 
 	x.putBudget("--budget", v1alpha1.BudgetReasonAvailable,
 		v1alpha1.BudgetSpec{Period: "Run", MaxCost: "5"}, v1alpha1.BudgetStatus{SpentCost: "1"})
-	x.shows("/", "Cost today 0.8200 --budget: 1.0000 of 5 a run")
+	x.shows("/", "Cost today 0.8200 --budget: 1 of 5 a run")
 
 	for _, path := range []string{"/", "/sites", "/principals", "/proxies/crawl/gate"} {
 		if strings.Contains(x.shows(path, "Requests"), "Connections") {
@@ -307,7 +307,7 @@ func TestSite_ShowsSecondTriesAndBrokenBodies(t *testing.T) {
 	x.open(nil)
 	x.shows("/sites/shop.example", "100% failed", "2.00 tries a request",
 		"GET /shoes Failed the body broke off a another try was quicker a the body broke off second try")
-	x.shows("/sites", "8 100% 0% 2.00")
+	x.shows("/sites", "8 – 100% 0% 2.00")
 }
 
 func TestSites_ShowSectionsPlatformsShortTimeoutsAndGivenUpHosts(t *testing.T) {

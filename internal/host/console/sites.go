@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -49,12 +50,23 @@ func (s *siteRow) RefusesAll() bool {
 	return blocked > 0 && blocked >= s.Connections-s.Failures
 }
 
+// HasNoPage reports whether the site or the proxies refuse every request, although exits may be usable.
+func (s *siteRow) HasNoPage() bool { return s.RefusesAll() || diagnosis.IsRefusedByProxies(s.Now) }
+
+// StoppedByBudget is the sentence about the site if a Budget stops its requests, and otherwise empty.
+func (s *siteRow) StoppedByBudget() string {
+	if s.Now.BudgetRefusal == "" {
+		return ""
+	}
+	return diagnosis.Describe(s.Now, withoutNamespace).Sentence()
+}
+
 // failsAll reports whether the site has had requests, and each has failed.
 func (s *siteRow) failsAll() bool { return s.Failures > 0 && s.Failures >= s.Connections }
 
 // Tone says how well the site can be crawled through its exits.
 func (s *siteRow) Tone() string {
-	if s.RefusesAll() {
+	if s.HasNoPage() {
 		return "bad"
 	}
 	return s.toneOfExits()
@@ -152,10 +164,30 @@ func (c *Console) listBlockedGroups(ctx context.Context) ([]client.BlockedGroup,
 	return slices.DeleteFunc(groups, func(g client.BlockedGroup) bool { return !c.shows(g.Namespace) }), err
 }
 
+// sortSites is like sortProxies, but equal rows keep their order.
+func sortSites(rows []*siteRow, order string) {
+	column, down := strings.CutPrefix(order, "-")
+	value := map[string]func(*siteRow) int64{
+		"requests": func(r *siteRow) int64 { return r.Connections },
+		"time":     (*siteRow).LatencyMillis,
+	}[column]
+	if value == nil {
+		return
+	}
+
+	slices.SortStableFunc(rows, func(a, b *siteRow) int {
+		if down {
+			a, b = b, a
+		}
+		return cmp.Compare(value(a), value(b))
+	})
+}
+
 func sitesPage(v *view) any {
 	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
-	page := pageOf(v, "page",
-		slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) }), 25)
+	rows := slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) })
+	sortSites(rows, v.Query.Get("sort"))
+	page := pageOf(v, "page", rows, 25)
 	s.exits.count(page.Rows)
 	cooldowns := s.cooldownsWhere(func(target string) bool {
 		return strings.Contains(target, search) || policy.Target{Host: search}.CoveredBy(target)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
@@ -8,6 +9,26 @@ import (
 
 // Queued counts the requests that wait for their turn, a pause, an exit or a Budget.
 func (s *siteRow) Queued() int64 { return diagnosis.Waiting(s.Now) }
+
+// LatencyMillis is the mean response time in the last seconds, or 0 without an inspected request.
+func (s *siteRow) LatencyMillis() int64 {
+	if s.Now.Inspected == nil {
+		return 0
+	}
+	return s.Now.Inspected.LatencyMillis
+}
+
+// notable returns the first n of rows, but with the slowest site in the last place if it is not among them.
+func notable(rows []*siteRow, n int) []*siteRow {
+	if len(rows) <= n {
+		return rows
+	}
+	slowest := slices.MaxFunc(rows, func(a, b *siteRow) int { return cmp.Compare(a.LatencyMillis(), b.LatencyMillis()) })
+	if slices.Contains(rows[:n], slowest) {
+		return rows[:n]
+	}
+	return append(rows[:n-1:n-1], slowest)
+}
 
 // Severity is the tone of the whole crawl of a site, whereas Tone is about its exits.
 func (s *siteRow) Severity() string {

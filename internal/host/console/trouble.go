@@ -12,13 +12,14 @@ import (
 type siteTrouble struct {
 	diagnosis.Site
 	// bannedGroups are those of which the site has banned every exit, as namespace/kind/name.
-	bannedGroups []string
-	Installation diagnosis.Installation
+	bannedGroups       []string
+	isRefusedByProxies bool
+	Installation       diagnosis.Installation
 }
 
 // Tone says how bad it is.
 func (t *siteTrouble) Tone() string {
-	if t.Stalled || len(t.Warnings) > 0 {
+	if t.Stalled || len(t.Warnings) > 0 || t.isRefusedByProxies {
 		return "bad"
 	}
 	return "warn"
@@ -30,6 +31,8 @@ type troubledSites struct {
 	neverServed string
 	// now has the current traffic of all sites, by host.
 	now map[string]*client.ActivityRow
+	// heldBack is by the namespace/name of the proxy.
+	heldBack map[string][]heldBack
 }
 
 func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) {
@@ -48,12 +51,16 @@ func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) 
 			troubled[row.Key] = &siteTrouble{
 				Site:         diagnosis.Describe(&row, withoutNamespace),
 				bannedGroups: row.BannedGroups, Installation: c.o.Advice,
+				isRefusedByProxies: diagnosis.IsRefusedByProxies(&row),
 			}
 		}
 	}
 
 	total := diagnosis.InNamespace(now.Total, c.o.Namespace)
-	return troubledSites{byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings), now: byHost}, nil
+	return troubledSites{
+		byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings), now: byHost,
+		heldBack: c.heldBackByProxy(now.Rows),
+	}, nil
 }
 
 // poolFindings says why the pools that the site has used up do not replace their members. t can be nil.

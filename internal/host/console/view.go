@@ -57,6 +57,8 @@ type view struct {
 	// HasCluster says that the console can read what only Kubernetes has: pools, providers,
 	// conditions and Events.
 	HasCluster bool
+	// FormerPool is set on the page of a proxy that has left that pool.
+	FormerPool string
 	Data       any
 
 	// proxies is by namespace/name, and nil until ProxyLabel needs it.
@@ -81,6 +83,9 @@ func (c *Console) page(name, section string, data func(*view) any) http.HandlerF
 
 		ping := peek(v, c.feeds.ping)
 		v.Down, v.LastSeen = ping.err, ping.at
+		if v.Down != nil && v.FollowsRun() && c.o.Run.HasEnded() { // Its summary is on its way.
+			v.Down = nil
+		}
 		v.Data = data(v)
 		render(w, http.StatusOK, name, v)
 	}
@@ -134,6 +139,12 @@ func (v *view) Shows(section string) bool {
 
 // IsRun reports whether the console shows an epx run, to which no command can add an object.
 func (v *view) IsRun() bool { return v.c.o.Advice.Kind == diagnosis.Run }
+
+// FollowsRun reports whether the page can wait for the summary of a run.
+func (v *view) FollowsRun() bool { return v.c.o.Run != nil }
+
+// TokenRejected reports whether the operator responds, but no longer accepts the console's token.
+func (v *view) TokenRejected() bool { return errors.Is(v.Down, client.ErrUnauthorized) }
 
 // ProxyLabel returns how the user knows the proxy namespace/name.
 func (v *view) ProxyLabel(key string) string {

@@ -43,6 +43,8 @@ type Site struct {
 	ofPlatform string
 	// waits is the clause of Effects about waiting requests.
 	waits string
+	// proxyRefusal says that the proxies refuse the host, and follows Effects.
+	proxyRefusal string
 	// sessions has the clauses about moved and missing sessions, which follow Effects.
 	sessions string
 	// uninspected has the clauses about the settings of a Site that do not hold, which come last.
@@ -94,6 +96,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Slowdown:     d.slowdown(),
 		waits:        d.waits(),
 		sessions:     sessions(row),
+		proxyRefusal: d.proxyRefusal(),
 		uninspected:  d.uninspected(),
 		Platform:     d.platform(),
 		ofPlatform:   join(d.platformClauses()...),
@@ -122,7 +125,7 @@ func (s Site) Summary() string {
 	if s.ofPlatform != "" && ofHost != "" {
 		ofHost = s.Host + " " + ofHost
 	}
-	return join(s.ofPlatform, ofHost, s.Effects, s.sessions, s.uninspected)
+	return join(s.ofPlatform, ofHost, s.Effects, s.proxyRefusal, s.sessions, s.uninspected)
 }
 
 // Sentence is Summary with the host or its platform as its subject, and without a full stop.
@@ -132,7 +135,7 @@ func (s Site) Sentence() string {
 		return s.Summary()
 	case s.Behaviour != "", len(s.Warnings) > 0:
 		return s.Host + " " + s.Summary()
-	case s.Effects != "", s.sessions != "", s.uninspected != "":
+	case s.Effects != "", s.proxyRefusal != "", s.sessions != "", s.uninspected != "":
 		return s.Host + ": " + s.Summary()
 	}
 	return ""
@@ -157,15 +160,15 @@ func Evidence(row *client.ActivityRow) string {
 }
 
 // InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a
-// group that it has banned. So is one that may refuse the gateway's handshake, for which a session
-// has moved, or whose Site needs inspection that its traffic lacks. A host that a broad crawl has
+// group that it has banned. So is one that may refuse the gateway's handshake, that the proxies refuse,
+// for which a session has moved, or whose Site needs inspection that its traffic lacks. A host that a broad crawl has
 // given up is not, because NeverServed covers it.
 func InTrouble(row *client.ActivityRow) bool {
 	if row.NeverServed {
 		return false
 	}
 	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups)+len(row.SessionMoves)+len(row.UnappliedSites) > 0 ||
-		mayRefuseHandshake(row)
+		mayRefuseHandshake(row) || IsRefusedByProxies(row)
 }
 
 // InNamespace returns row without the findings and groups of other namespaces. An empty namespace

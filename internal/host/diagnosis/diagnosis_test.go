@@ -27,6 +27,15 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 	}{
 		{row{Inspected: &inspected{OK: 300}, Groups: groups{own}}, ""},
 		{
+			row{Key: "shop.test", Requests: 300, Failures: 300, Groups: groups{own}, ProxyRefusal: &client.ProxyRefusal{Status: 403}},
+			"the proxies refuse shop.test with status 403; epx check LIST https://shop.test/ shows their reason",
+		},
+		{row{Requests: 300, Inspected: &inspected{OK: 300}, Groups: groups{own}, ProxyRefusal: &client.ProxyRefusal{Status: 403}}, ""},
+		{
+			row{Requests: 323, Failures: 23, Groups: groups{own}, BudgetRefusal: "Budget daily is spent until midnight"},
+			"23 requests failed before a try (Budget daily is spent until midnight)",
+		},
+		{
 			row{Groups: groups{{Group: "default/source/list", Rotating: true, Requests: 300}}},
 			"all requests use rotating proxies (source list)",
 		},

@@ -50,6 +50,16 @@ func Proxies(findings []client.ProxyFinding, shorten func(string) string) (lines
 	return lines
 }
 
+// ProxyTrait says what a trait of client.ProxyFinding means for one proxy, such as "is flaky".
+func ProxyTrait(trait string) string {
+	for _, words := range traits {
+		if string(words.trait) == trait {
+			return join(strings.TrimPrefix(words.one, "proxy "), words.remark)
+		}
+	}
+	return "is " + trait
+}
+
 // proxyName begins with the address, because the name of a listed proxy is a hash that its list
 // does not contain.
 func proxyName(f client.ProxyFinding, shorten func(string) string) string {

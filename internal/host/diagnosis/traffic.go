@@ -282,5 +282,5 @@ func (d describer) unserved() string {
 	if unserved <= 0 || len(d.row.Groups) >= mostListed {
 		return ""
 	}
-	return counted(unserved, "request", "requests") + " failed before a try" + seeFailedRequests
+	return counted(unserved, "request", "requests") + " failed before a try" + cmp.Or(note(d.row.BudgetRefusal), seeFailedRequests)
 }

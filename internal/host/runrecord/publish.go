@@ -13,10 +13,32 @@ import (
 // and removes the empty directory. The error depends on the moment and on the system.
 const createTries = 20
 
-// Publish writes the record of this process. It counts until withdraw is called or the process
-// ends. Call withdraw before the API gives up its port. It also removes the directories that only
-// this record has needed, and can be called again.
-func (d Dir) Publish(r Record) (withdraw func(), err error) {
+// Publication is the record of this process. A nil *Publication has none.
+type Publication struct {
+	record *os.File
+	remove func()
+}
+
+// Withdraw hides the run from other commands, and removes the directories that only its record has
+// needed. Call it before the API gives up its port. It can be called again.
+func (p *Publication) Withdraw() {
+	if p != nil {
+		p.remove()
+	}
+}
+
+// End withdraws the record, and tells those who follow the run how it has ended.
+func (p *Publication) End(e Ending) {
+	if p != nil {
+		p.remove()
+		_ = json.NewEncoder(p.record).Encode(e) //nolint:errchkjson // Without it, a follower says that there is no summary.
+		_ = p.record.Close()
+	}
+}
+
+// Publish writes the record of this process. It counts until it is withdrawn or the process ends. The
+// caller must call End.
+func (d Dir) Publish(r Record) (*Publication, error) {
 	data, err := json.Marshal(stored{Version: formatVersion, Network: networkID(), Record: r})
 	if err != nil {
 		return nil, err
@@ -33,23 +55,22 @@ func (d Dir) Publish(r Record) (withdraw func(), err error) {
 		return nil, err
 	}
 
-	withdraw = sync.OnceFunc(func() {
-		_ = f.Close() // Windows does not remove an open file.
+	p := &Publication{record: f, remove: sync.OnceFunc(func() {
 		_ = os.Remove(filepath.Join(string(d), name))
 		d.removeIfEmpty(parents)
-	})
+	})}
 
 	// The lock comes first, so that a record with content and without a lock is always stale.
 	if err = lock(f); err == nil {
 		_, err = f.Write(data)
 	}
 	if err != nil {
-		withdraw()
+		p.End(Ending{})
 		return nil, fmt.Errorf("writing a record in %s: %w", d, err)
 	}
 
 	_, _ = d.List() // This removes stale records, which would pile up if the user never watched a run.
-	return withdraw, nil
+	return p, nil
 }
 
 // create creates an empty record, which no child process inherits.

@@ -40,8 +40,9 @@ func list(t *testing.T, d Dir) []Run {
 // publish publishes the sample until the test ends, and returns the only run of d.
 func publish(t *testing.T, d Dir) (_ Run, withdraw func()) {
 	t.Helper()
-	withdraw, err := d.Publish(sample)
+	record, err := d.Publish(sample)
 	must(t, err)
+	withdraw = func() { record.End(Ending{}) }
 	t.Cleanup(withdraw)
 
 	runs := list(t, d)
@@ -94,9 +95,9 @@ func TestPublish_RemovesOnlyStaleRecords(t *testing.T) {
 		os.WriteFile(in("notes.json"), record, 0o600),
 	))
 
-	withdraw, err = d.Publish(sample)
+	second, err := d.Publish(sample)
 	must(t, err)
-	withdraw()
+	second.End(Ending{})
 
 	left, _ := filepath.Glob(in("*"))
 	if want := []string{in("notes.json"), in("run-1-PIPE.json"), in("run-1-STARTING.json")}; !slices.Equal(left, want) {
@@ -192,7 +193,7 @@ func TestPublish_SurvivesOtherRunsThatStartAndEnd(t *testing.T) {
 		own.Program = fmt.Sprint("crawler-", i)
 		running.Go(func() {
 			for range 50 {
-				withdraw, err := d.Publish(own)
+				record, err := d.Publish(own)
 				if err != nil {
 					t.Error(err)
 					return
@@ -202,9 +203,28 @@ func TestPublish_SurvivesOtherRunsThatStartAndEnd(t *testing.T) {
 				if !slices.ContainsFunc(runs, func(r Run) bool { return r.Record == own }) {
 					t.Errorf("%s is not among %+v: %v", own.Program, runs, err)
 				}
-				withdraw()
+				record.End(Ending{})
 			}
 		})
 	}
 	running.Wait()
+}
+
+func TestFollower_GetsTheEndingOfARunThatHasWithdrawnItsRecord(t *testing.T) {
+	d, want := newDir(t), Ending{Outcome: "succeeded", Messages: []string{"3 pages"}}
+	record, err := d.Publish(sample)
+	must(t, err)
+	run := list(t, d)[0]
+	follower, err := run.Follow()
+	must(t, err)
+	defer follower.Close()
+
+	record.Withdraw()
+	if !run.Ended() {
+		t.Error("the run has not ended")
+	}
+	go record.End(want)
+	if got := follower.Await(t.Context()); got.Outcome != want.Outcome || !slices.Equal(got.Messages, want.Messages) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }

@@ -42,7 +42,7 @@ func (s *supervisor) kubeClient() (kube.Client, error) {
 	return kube.New(config, kube.Options{Scheme: scheme})
 }
 
-// startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends.
+// startConsole serves the console until ctx ends.
 // objects is nil without Kubernetes.
 func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api *client.Client) error {
 	o := console.Options{
@@ -61,13 +61,11 @@ func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api 
 		return err
 	}
 
-	listen := cmp.Or(s.ConsoleListen, netip.MustParseAddrPort(loopback(0)))
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen.String())
+	l, err := s.listenForConsole(ctx)
 	if err != nil {
 		return fmt.Errorf("starting the console: %w; choose another address with --console-listen", err)
 	}
 
-	s.running.Console = urlOf(boundAt(listen, l))
 	s.running.consoleKey = o.Key
 	go func() {
 		if err := c.Serve(ctx, l); err != nil {
@@ -75,4 +73,25 @@ func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api 
 		}
 	}()
 	return nil
+}
+
+// listenForConsole listens at ConsoleListen, or else on the loopback port of earlier starts. Unlike the
+// gateway, the console moves if that port is taken, because its links are made when they are needed.
+func (s *supervisor) listenForConsole(ctx context.Context) (net.Listener, error) {
+	listen := cmp.Or(s.ConsoleListen, netip.MustParseAddrPort(loopback(s.state.ConsolePort)))
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen.String())
+	if err != nil && !s.ConsoleListen.IsValid() {
+		l, err = (&net.ListenConfig{}).Listen(ctx, "tcp", loopback(0))
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	bound := boundAt(listen, l)
+	s.running.Console = urlOf(bound)
+	if port := int(bound.Port()); !s.ConsoleListen.IsValid() && port != s.state.ConsolePort {
+		s.state.ConsolePort = port
+		_ = writeJSON(s.dir.path(stateFile), s.state) // A full disk only makes the next start choose again.
+	}
+	return l, nil
 }

@@ -124,6 +124,7 @@ type state struct {
 	GatewayPort int `json:"gatewayPort,omitempty"`
 	APIPort     int `json:"apiPort,omitempty"`
 	SitePort    int `json:"sitePort,omitempty"`
+	ConsolePort int `json:"consolePort,omitempty"`
 	// These are the ports for other machines.
 	PublicGatewayPort int `json:"publicGatewayPort,omitempty"`
 	PublicAPIPort     int `json:"publicAPIPort,omitempty"`

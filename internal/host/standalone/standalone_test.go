@@ -22,7 +22,7 @@ import (
 func TestDir_ReadsFormatVersion1(t *testing.T) {
 	want := state{
 		1, true, "sample-discovery-token", "sample-gateway-token",
-		"sample-kube-token", 3180, 8090, 26253, 0, 0, digest(nil), "",
+		"sample-kube-token", 3180, 8090, 26253, 0, 0, 0, digest(nil), "",
 	}
 	if got, err := Dir("testdata/1").load(); err != nil || got != want {
 		t.Errorf("load() = %+v, %v, want %+v", got, err, want)

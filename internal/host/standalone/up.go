@@ -29,7 +29,7 @@ type Options struct {
 	// Listen and APIListen are the addresses of the gateway and the API. The default is loopback,
 	// with the ports of earlier runs. Port 0 picks a free port.
 	Listen, APIListen netip.AddrPort
-	// ConsoleListen is the address of the console. The default is a free loopback port.
+	// ConsoleListen is the address of the console. The default is a loopback port that stays the same.
 	ConsoleListen netip.AddrPort
 	// MetricsListen is the address of the metrics. The default is not to serve them.
 	MetricsListen netip.AddrPort

@@ -31,9 +31,9 @@ func New(f *factory.Factory) *cobra.Command {
 		Short: "Open the web console",
 		Long: `Print a link that opens the web console once, within an hour.
 
-epx up and epx serve have a console. For a running epx run, another host or a
-cluster, or with --listen, --read-only or --namespace, this command serves one
-with your permissions until you stop it or the run ends.`,
+epx up and epx serve have a console. For a running epx run, another host, a
+cluster or another principal, or with --listen, --read-only or --namespace, this
+command serves one with your permissions until you stop it or the run ends.`,
 		Example: `  epx console
   epx console --run
   epx console --context production --read-only`,
@@ -68,7 +68,15 @@ func (o *Options) serve(ctx context.Context, listen netip.AddrPort) error {
 		API: api.Client, Advice: api.Advice(), Attention: report.Attention(o.Installation),
 		Namespace: o.Namespace(), Key: []byte(rand.Text()), ReadOnly: o.readOnly,
 	}
-	if api.HasKube {
+	if run := o.Installation.Run(); run != nil {
+		follower, err := run.Follow()
+		if err != nil {
+			return err
+		}
+		defer follower.Close() //nolint:errcheck // only read
+		settings.Run = &console.Run{HasEnded: run.Ended, Await: follower.Await}
+	}
+	if api.HasKube && !o.Installation.ActsAsPrincipal() { // The host's kubeconfig is the administrator's.
 		if settings.Kube, settings.HomeNamespace, err = api.Kube(ctx); err != nil {
 			return err
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/runrecord"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
@@ -93,8 +94,8 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 		return err
 	}
 
-	withdrawRecord := o.publishRecord(instance, token)
-	defer withdrawRecord()
+	record := o.publishRecord(instance, token)
+	defer func() { record.End(runrecord.Ending{Outcome: string(d.Outcome), Messages: d.Messages}) }()
 
 	l := launch{Options: o, stays: true, orders: w.orders}
 
@@ -115,7 +116,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	stopEnforcing := o.enforceBudget(ctx, instance, w)
 	err = l.start(ctx, in)
 	stopEnforcing()
-	withdrawRecord() // The summary stops the gateway, which a watcher would take for a fault.
+	record.Withdraw() // The summary stops the gateway, which a watcher would take for a fault.
 	stopVia()
 	stopOutages()
 	stopWatching()

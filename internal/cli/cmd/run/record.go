@@ -14,13 +14,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/runrecord"
 )
 
-// publishRecord lets the user's other commands reach this run until withdraw is called, and tells a
+// publishRecord lets the user's other commands reach this run until it is withdrawn, and tells a
 // user at a terminal how. token opens the API of instance. The run also works without a record.
-func (o *Options) publishRecord(instance *embedded.Instance, token string) (withdraw func()) {
+func (o *Options) publishRecord(instance *embedded.Instance, token string) (record *runrecord.Publication) {
 	workDir, _ := os.Getwd() // It only helps to tell runs apart.
 	dir, err := runrecord.DefaultDir()
 	if err == nil {
-		withdraw, err = dir.Publish(runrecord.Record{
+		record, err = dir.Publish(runrecord.Record{
 			API:       instance.API,
 			Token:     token,
 			Namespace: cmp.Or(instance.Namespace(), metav1.NamespaceDefault),
@@ -33,11 +33,11 @@ func (o *Options) publishRecord(instance *embedded.Instance, token string) (with
 	note := fmt.Sprintf("to watch this run, use %s console --run=%d or %[1]s top --run=%[2]d in another terminal",
 		output.ShellQuote(o.Program.Name), os.Getpid())
 	if err != nil {
-		note, withdraw = "epx top and epx console cannot reach this run: "+err.Error(), func() {}
+		note = "epx top and epx console cannot reach this run: " + err.Error()
 	}
 
 	if !o.quiet && output.IsTerminal(o.Notes) {
 		fmt.Fprintln(o.Notes, "epx:", output.Printable(note, ""))
 	}
-	return withdraw
+	return record
 }

@@ -14,7 +14,7 @@ async function post(url, body) {
   const response = await fetch(url, { method: 'POST', body, headers: { 'X-CSRF-Token': document.body.dataset.csrf } }).catch(() => {
     throw new Error('The console has stopped. Run epx console for a new link.');
   });
-  if (response.status === 401) throw new Error('You are signed out. Run epx console for a new link.');
+  if (response.status === 401) throw new Error('The console has restarted. Run epx console for a new link.');
   const text = await response.text();
   if (!response.ok) throw new Error(text);
   return text;

@@ -2,6 +2,9 @@
 
 const INTERVAL = 1000;
 let latest = 0;
+let lastData = new Date();
+// Says that this page will get no more data.
+let isOver = false;
 
 // Makes node look like fresh. Children are matched by ID if they have one, and otherwise in order.
 function patch(node, fresh) {
@@ -31,14 +34,26 @@ function patch(node, fresh) {
   });
 }
 
+function showOffline(cause) {
+  const banner = document.getElementById('offline');
+  banner.querySelector('b').textContent = cause;
+  banner.querySelector('time').textContent = lastData.toTimeString().slice(0, 8);
+  banner.hidden = false;
+}
+
+// Returns the text of a response, or else its status, which is 0 if there is no response.
+const load = (url, options) => fetch(url, options).then((response) => (response.ok ? response.text() : response.status)).catch(() => 0);
+
 export async function refresh() {
   const request = ++latest;
-  const html = await fetch(location.href, { signal: AbortSignal.timeout(10_000) })
-    .then((response) => (response.ok ? response.text() : null))
-    .catch(() => null);
-  if (request !== latest) return;
-  document.getElementById('offline').hidden = html !== null;
-  if (html === null) return;
+  const html = await load(location.href, { signal: AbortSignal.timeout(10_000) });
+  if (request !== latest || isOver) return;
+  if (typeof html !== 'string') {
+    isOver = html === 401; // Only a new process does not know the cookie.
+    return showOffline(isOver ? 'The console has restarted.' : 'The console has stopped.');
+  }
+  document.getElementById('offline').hidden = true;
+  lastData = new Date();
   const fresh = new DOMParser().parseFromString(html, 'text/html');
   document.body.dataset.csrf = fresh.body.dataset.csrf;
   for (const id of ['nav', 'status', 'main']) patch(document.getElementById(id), fresh.getElementById(id));
@@ -76,7 +91,23 @@ addEventListener('click', (event) => {
 
 async function poll() {
   if (!document.hidden) await refresh();
-  schedule();
+  if (!isOver) schedule();
+}
+
+// Puts the summary of a run above the last data. The console stops once it has sent that summary.
+async function awaitEnding() {
+  // A page that the user has left may stay in the browser's cache, and would keep its connection.
+  const leaving = new AbortController();
+  addEventListener('pagehide', () => leaving.abort(), { once: true });
+  const html = await load(`${document.body.dataset.home}/ending`, { signal: leaving.signal });
+  if (typeof html !== 'string') return;
+
+  isOver = true;
+  showOffline('The page below is from before the end.');
+  document.getElementById('offline').before(new DOMParser().parseFromString(html, 'text/html').getElementById('ending'));
+  document.getElementById('down')?.remove();
+  document.getElementById('nav').inert = true;
+  scrollTo(0, 0);
 }
 
 function schedule() {
@@ -84,3 +115,4 @@ function schedule() {
 }
 
 schedule();
+if ('run' in document.body.dataset) addEventListener('pageshow', awaitEnding);

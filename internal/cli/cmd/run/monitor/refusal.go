@@ -1,11 +1,10 @@
 package monitor
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 )
 
 // RefusalAdvice names the site that the proxies have refused last. It returns "" if there is none,
@@ -25,15 +24,5 @@ func describeRefusal(r runs.ProxyRefusal) string {
 	if r.Host == "" {
 		return ""
 	}
-
-	text := "the proxies refuse " + r.Host
-	if r.Status != 0 {
-		text += fmt.Sprintf(" with status %d", r.Status)
-	}
-
-	host := r.Host
-	if strings.Contains(host, ":") { // A URL has an IPv6 address in brackets.
-		host = "[" + strings.Trim(host, "[]") + "]"
-	}
-	return fmt.Sprintf("%s; epx check LIST https://%s/ shows their reason", text, host)
+	return diagnosis.ProxyRefusal(r.Host, r.Status)
 }
