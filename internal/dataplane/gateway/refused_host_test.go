@@ -153,3 +153,25 @@ func TestRefusedHost_IsAwaitedWhileOnlyReusedConnectionsWork(t *testing.T) {
 	h.refuse(isNoHost)
 	h.want("the awaited page", <-status, "200 OK")
 }
+
+func TestRefusedHost_IsFoundAlthoughAnotherPrincipalHasHundreds(t *testing.T) {
+	const hosts = 300
+	h := newTwoHosts(t, 1)
+	ofHost := func(n int) string { return fmt.Sprintf("https://host%d.test/", n) }
+
+	ofTeam := *h.gateway.replica
+	ofTeam.rig = &rig{T: t}
+	_, ofTeam.access = h.login(teamToken)
+	team := inspector{&ofTeam, h.web}.crawler(withoutLateTries)
+	h.want("the team's first pages", fmt.Sprint(team.crawl(hosts, ofHost)), "map[200:300]")
+
+	h.refuse(func(host string) bool { return host != "third.test" })
+	h.want("the team's refused pages", fmt.Sprint(team.crawl(hosts, ofHost)), "map[502:300]")
+
+	status := h.getInBackground("https://other.test/refused")
+	eventually.True(h, "the request stops waiting", func() bool {
+		h.want("a page of the healthy site", h.crawler.get("https://third.test/").Status, "200 OK")
+		return len(status) > 0
+	})
+	h.want("the refused page", <-status, "502 upstream_refused")
+}

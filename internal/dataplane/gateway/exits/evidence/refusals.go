@@ -1,15 +1,18 @@
 package evidence
 
 import (
-	"maps"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 const (
-	// maxRefused bounds the destinations in Refusals.
+	// maxRefused bounds the destinations in Refusals, for all principals together.
 	maxRefused = 256
+	// protectedTime is how long a destination may take to be confirmed as forbidden before another
+	// one of the same principal can displace it.
+	protectedTime = time.Minute
 	// maxRefusers bounds the proxies whose refusals of one destination are remembered, and so the
 	// probes that a long list gets.
 	maxRefusers = 16
@@ -29,7 +32,7 @@ const (
 // That order is followed for each proxy, because the entries of a list need not fail or recover at the
 // same moment. The conclusion applies to the whole group, until the destination responds again.
 type Refusals struct {
-	byDestination map[uint64]*refusedDestination
+	byDestination fair.LRU[uint64, *refusedDestination]
 	// awaitingProbe has the refusals for which the last report has asked for a probe, by proxy name.
 	awaitingProbe map[string]*refusal
 }
@@ -41,6 +44,10 @@ type refusedDestination struct {
 	// byProxy has the first refusal of each proxy, by its name. It is nil once isForbidden is set.
 	byProxy     map[string]*refusal
 	isForbidden bool
+}
+
+func (d *refusedDestination) isBeingConfirmed(now time.Time) bool {
+	return !d.isForbidden && now.Sub(d.since) < protectedTime
 }
 
 // isConfirmedBy reports whether a refusal by the named proxy, for a try that began at the time sent,
@@ -77,14 +84,14 @@ func (r *refusal) noteOtherTunnel(now time.Time) {
 // sent. It reports whether the proxy's group forbids that destination.
 func (all *Refusals) Refused(sub *Subject, address string, sent, now time.Time) (isForbidden bool) {
 	key := destinationKey(sub, address)
-	d := all.byDestination[key]
+	d := all.byDestination.Get(key)
 	if d == nil {
-		if len(all.byDestination) >= maxRefused {
+		if !all.makeRoom(sub.Principal, now) {
 			return false
 		}
 		d = &refusedDestination{since: now, byProxy: map[string]*refusal{}}
-		all.byDestination[key] = d
 	}
+	all.byDestination.Put(sub.Principal, key, d, 1)
 
 	switch name := sub.Spec.Name; {
 	case d.isForbidden:
@@ -97,16 +104,34 @@ func (all *Refusals) Refused(sub *Subject, address string, sent, now time.Time) 
 	return d.isForbidden
 }
 
+// makeRoom reports whether principal may add a destination. If the table is full, the principal with
+// the most destinations loses one. A principal does not displace its own destinations while they are
+// being confirmed, because with too many waiting requests none would ever be.
+func (all *Refusals) makeRoom(principal string, now time.Time) bool {
+	table := &all.byDestination
+	if table.Size() < maxRefused {
+		return true
+	}
+
+	largest := table.Largest(principal)
+	oldest := table.Oldest(largest)
+	if largest == principal && table.Get(oldest).isBeingConfirmed(now) {
+		return false
+	}
+	table.Delete(oldest)
+	return true
+}
+
 // Reached forgets the refusals of address by the group of sub, because the server has responded.
 func (all *Refusals) Reached(sub *Subject, address string) {
-	if len(all.byDestination) > 0 {
-		delete(all.byDestination, destinationKey(sub, address))
+	if all.byDestination.Size() > 0 {
+		all.byDestination.Delete(destinationKey(sub, address))
 	}
 }
 
 // OpenedTunnel notes that the proxy of sub has opened a new tunnel, for a try that began at the time sent.
 func (all *Refusals) OpenedTunnel(sub *Subject, sent, now time.Time) {
-	for _, d := range all.byDestination {
+	for _, d := range all.byDestination.All() {
 		if first := d.byProxy[sub.Spec.Name]; first != nil && sent.After(first.at) {
 			first.noteOtherTunnel(now)
 		}
@@ -116,12 +141,12 @@ func (all *Refusals) OpenedTunnel(sub *Subject, sent, now time.Time) {
 // Report asks in r for a probe of each proxy that has opened no tunnel since a refusal. It also forgets
 // the destinations for which requests no longer wait anyway.
 func (all *Refusals) Report(r *gatewayapi.Report, now time.Time) {
-	maps.DeleteFunc(all.byDestination, func(_ uint64, d *refusedDestination) bool {
-		return now.Sub(d.since) >= reachedTime
-	})
-
 	clear(all.awaitingProbe)
-	for _, d := range all.byDestination {
+	for key, d := range all.byDestination.All() {
+		if now.Sub(d.since) >= reachedTime {
+			all.byDestination.Delete(key)
+			continue
+		}
 		for name, first := range d.byProxy {
 			oldest := all.awaitingProbe[name]
 			if first.openedOther.IsZero() && (oldest == nil || first.at.Before(oldest.at)) {

@@ -71,3 +71,25 @@ func TestRefusals_ForbidADestinationOnlyAfterALaterTunnel(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusals_ConfirmMoreDestinationsOfOnePrincipalThanTheyHold(t *testing.T) {
+	all, now := &newStore().Refusals, start
+	sub := &evidence.Subject{GroupKey: "list", Spec: &gatewayapi.Proxy{Name: "a"}}
+	waiting := map[int]bool{}
+	for n := range 600 {
+		waiting[n] = true
+	}
+
+	for range 10 {
+		for n := range 600 {
+			if waiting[n] && all.Refused(sub, fmt.Sprintf("host%d.test:443", n), now, now) {
+				delete(waiting, n)
+			}
+		}
+		all.OpenedTunnel(sub, now.Add(time.Second), now.Add(time.Second))
+		now = now.Add(2 * time.Second)
+	}
+	if len(waiting) > 0 {
+		t.Errorf("the requests for %d of 600 hosts are still waiting", len(waiting))
+	}
+}

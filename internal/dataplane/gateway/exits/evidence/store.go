@@ -62,7 +62,7 @@ func New(o Options) *Store {
 	return &Store{
 		o: o, Sites: Sites{known: known}, Bans: Bans{known: known},
 		Performance: Performance{noticed: map[*Proxy]*gatewayapi.Proxy{}},
-		Refusals:    Refusals{byDestination: map[uint64]*refusedDestination{}, awaitingProbe: map[string]*refusal{}},
+		Refusals:    Refusals{awaitingProbe: map[string]*refusal{}},
 		Health: Health{
 			failing: map[string]struct{}{},
 			working: map[string]struct{}{},
