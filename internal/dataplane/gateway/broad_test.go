@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
@@ -105,4 +106,34 @@ func TestBroadCrawl_OnlyTheFirstURLsOfASmallHostShareAnExit(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		w.want("the exit that a client selects", g.crawler(",name="+name).get("http://other.test/").exit(), name)
 	}
+}
+
+func TestBroadCrawl_NoHostThatHasServedIsSaidToHaveServedNoPage(t *testing.T) {
+	const moreThanAreRemembered = 4200
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) { rw.WriteHeader(forbidIf(v.URL.Path == "/forbidden")) })
+	w.addExits("a", "b")
+	g := w.startInspector()
+	c := g.crawler("")
+	g.crawlHosts("http", 8)
+
+	c.get("http://serves-first.test/")
+	c.get("http://serves-later.test/forbidden")
+	c.get("http://never-serves.test/forbidden")
+	c.crawl(moreThanAreRemembered, func(n int) string { return fmt.Sprintf("http://host%d.test/", n) })
+	c.get("http://never-serves.test/forbidden")
+	c.get("http://serves-first.test/forbidden")
+	c.get("http://serves-later.test/")
+	c.get("http://serves-at-once.test/forbidden")
+	c.get("http://serves-at-once.test/")
+
+	g.stop()
+	status, err := w.client.SiteStatus(t.Context())
+	w.must(err)
+	var givenUp []string
+	for _, f := range status.Findings {
+		if f.Conclusion == string(gatewayapi.NeverServed) {
+			givenUp = append(givenUp, fmt.Sprint(f.Hosts, ", such as ", f.Target))
+		}
+	}
+	w.want("the hosts that have served no page", fmt.Sprint(givenUp), "[1, such as never-serves.test]")
 }

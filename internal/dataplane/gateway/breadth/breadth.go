@@ -55,12 +55,9 @@ type hostKey struct {
 type crawl struct {
 	// met is a ring of the times at which the latest new hosts were first requested. The oldest
 	// time is at the index next.
-	met  [manyHosts]time.Time
-	next int
-	// givenUp counts the hosts that the gateway has given up on, and that have served no page since.
-	givenUp int
-	// example is the last host that the gateway has given up on.
-	example  struct{ namespace, host string }
+	met      [manyHosts]time.Time
+	next     int
+	outcomes outcomes
 	patience patience
 }
 
@@ -82,9 +79,6 @@ type Host struct {
 	served time.Time
 	// lackedExits is when a request last left a queue that more exits would have shortened.
 	lackedExits time.Time
-	// givenUp says that a request with the effort Brief, which tries only a few exits, has failed
-	// at the host, and that the host has served no page yet.
-	givenUp bool
 	// exhausted says that a request with the effort Brief has failed at the host although it was
 	// free to try other exits.
 	exhausted bool
@@ -149,10 +143,11 @@ func (t *Table) Sweep(now time.Time) {
 // has given up on some hosts.
 func (t *Table) Findings(now time.Time) (all []gatewayapi.Finding) {
 	for principal, c := range t.crawls {
-		if c.givenUp > 0 && c.isBroad(now) {
+		if examples := c.outcomes.examples; len(examples) > 0 && c.isBroad(now) {
+			last := examples[len(examples)-1]
 			all = append(all, gatewayapi.Finding{
-				Namespace: c.example.namespace, Host: c.example.host, Principal: principal,
-				Conclusion: gatewayapi.NeverServed, Hosts: c.givenUp,
+				Namespace: last.namespace, Host: last.host, Principal: principal,
+				Conclusion: gatewayapi.NeverServed, Hosts: len(c.outcomes.givenUp),
 			})
 		}
 	}
@@ -268,9 +263,8 @@ func (h *Host) Served(sent, now time.Time) {
 	h.pages++
 	h.earnPatience(sent, now)
 	h.ends = nil
-	if h.givenUp {
-		h.givenUp = false
-		h.crawl.givenUp--
+	if h.pages == 1 {
+		h.crawl.outcomes.noteServed(h.name)
 	}
 }
 
@@ -289,11 +283,5 @@ const (
 // namespace.
 func (h *Host) GiveUp(namespace string, reach Reach) {
 	h.exhausted = h.exhausted || reach == AnyExit
-	if h.givenUp || !h.served.IsZero() {
-		return
-	}
-	h.givenUp = true
-	h.crawl.givenUp++
-	h.crawl.example.namespace = namespace
-	h.crawl.example.host = h.name
+	h.crawl.outcomes.noteGivenUp(namespace, h.name)
 }
