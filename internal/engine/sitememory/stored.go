@@ -154,7 +154,9 @@ func (m *Memory) Changes(all bool, now time.Time) (entries []store.Entry) {
 	for crawl := range changed {
 		e := store.Entry{Key: keyOf(crawl)}
 		if s := m.sites.Get(crawl); s != nil {
-			e.Value, _ = json.Marshal(s) // An entry that cannot be encoded is deleted.
+			if value, err := json.Marshal(s); err == nil { // Otherwise the entry is deleted.
+				e.Value = value
+			}
 			e.TTL = max(s.latest().Add(retention).Sub(now), time.Second)
 		}
 		entries = append(entries, e)
