@@ -93,7 +93,7 @@ func RoleOf(m *message.Request) Role {
 }
 
 // Verdict says whether an Outcome counts as a page, as a loss or as neither.
-// docs/guides/unattended.md has these rules as a table.
+// docs/reference/summary.md has these rules as a table.
 type Verdict uint8
 
 // These are the ways in which a finished request can count: as a page, as a loss or as neither.
