@@ -46,6 +46,8 @@ type web struct {
 	certificate   func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	exits         sync.Map
 	connections   atomic.Int32
+	// sources has the local addresses from which exits connect, for the exits that need their own.
+	sources map[string]net.Addr
 
 	mu     sync.Mutex
 	visits []visit
@@ -153,7 +155,7 @@ func (w *web) addExit(name string, change ...func(*fleet.Proxy)) *forwardproxy.S
 				to = w.secure
 			}
 
-			c, err := new(net.Dialer).DialContext(ctx, network, to.Addr().String())
+			c, err := (&net.Dialer{LocalAddr: w.sources[name]}).DialContext(ctx, network, to.Addr().String())
 			if err == nil {
 				w.connections.Add(1)
 				w.exits.Store(c.LocalAddr().String(), name)

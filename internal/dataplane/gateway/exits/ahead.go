@@ -2,6 +2,7 @@ package exits
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -177,13 +178,13 @@ func (o *aheadOpener) open(order *aheadOrder, now time.Time) {
 }
 
 // pick returns the proxy of the tier that the request of c would get now, unless that is a last
-// choice or is a next exit already. It skips the entries of a list that keep failing.
+// choice or is in use for the host. It skips the entries of a list that keep failing.
 func (o *aheadOpener) pick(c *candidates, tier policy.Tier) *inventory.Proxy {
 	isUsable := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }
 	for _, proxies := range c.m.view.ClassOf(c.client).ByTier(policy.Only(tier)) {
 		for range maxSkipped {
 			p := c.pickIn(tier, proxies, isUsable)
-			if p == nil || c.isAvoided(p) || c.isSecondChoice(p) || o.queues.has(c.request.crawled, p) {
+			if p == nil || c.isAvoided(p) || c.isSecondChoice(p) || o.isInUse(p, c.request.Host) {
 				return nil
 			}
 			if !p.Spec.InList() || !p.Record.Ahead.SkipsRound(c.request.Host) {
@@ -193,6 +194,13 @@ func (o *aheadOpener) pick(c *candidates, tier policy.Tier) *inventory.Proxy {
 		}
 	}
 	return nil
+}
+
+// isInUse reports whether p is a next exit for host already, or has a try there. A further connection
+// would exceed the limit of a site that allows each address only one.
+func (o *aheadOpener) isInUse(p *inventory.Proxy, host string) bool {
+	isThere := func(t *Try) bool { return t.exit.Proxy == p && t.subject.Host == host }
+	return o.queues.find(p, host) != nil || p.Load() > 0 && slices.ContainsFunc(o.m.tries, isThere)
 }
 
 // dial connects e in the background, along the route of t, which is never under way.

@@ -46,7 +46,9 @@ func (e *nextExit) suits(c *candidates, tier policy.Tier, isUsable proxyTest) bo
 // in the order in which they have finished. The zero value is empty.
 type aheadQueues struct {
 	byHost map[*breadth.Host][]*nextExit
-	total  int
+	// byProxy has the same entries by their proxy.
+	byProxy map[*inventory.Proxy][]*nextExit
+	total   int
 }
 
 func (q *aheadQueues) hasRoom(h *breadth.Host) bool {
@@ -58,33 +60,49 @@ func (q *aheadQueues) hasConnection(h *breadth.Host) bool {
 	return slices.ContainsFunc(q.byHost[h], func(e *nextExit) bool { return e.cancel != nil || e.conn != nil })
 }
 
-func (q *aheadQueues) has(h *breadth.Host, p *inventory.Proxy) bool {
-	return slices.ContainsFunc(q.byHost[h], func(e *nextExit) bool { return e.proxy == p })
+// find returns the entry of any principal for that proxy and host, or nil.
+func (q *aheadQueues) find(p *inventory.Proxy, host string) *nextExit {
+	for _, e := range q.byProxy[p] {
+		if e.order.request.Host == host {
+			return e
+		}
+	}
+	return nil
 }
 
 func (q *aheadQueues) add(e *nextExit) {
 	if q.byHost == nil {
 		q.byHost = map[*breadth.Host][]*nextExit{}
+		q.byProxy = map[*inventory.Proxy][]*nextExit{}
 	}
 	h := e.order.request.crawled
 	q.byHost[h] = append(q.byHost[h], e)
+	q.byProxy[e.proxy] = append(q.byProxy[e.proxy], e)
 	q.total++
 }
 
 // remove takes e out of its queue, but leaves its connection open. It reports whether e was queued.
 func (q *aheadQueues) remove(e *nextExit) bool {
-	h := e.order.request.crawled
-	i := slices.Index(q.byHost[h], e)
-	if i < 0 {
+	if !removeFrom(q.byHost, e.order.request.crawled, e) {
 		return false
 	}
 
+	removeFrom(q.byProxy, e.proxy, e)
 	q.total--
-	if q.byHost[h] = slices.Delete(q.byHost[h], i, i+1); len(q.byHost[h]) == 0 {
-		delete(q.byHost, h)
-	}
 	if e.expiry != nil {
 		e.expiry.Stop()
+	}
+	return true
+}
+
+// removeFrom reports whether e was in the list with that key.
+func removeFrom[K comparable](lists map[K][]*nextExit, key K, e *nextExit) bool {
+	i := slices.Index(lists[key], e)
+	if i < 0 {
+		return false
+	}
+	if lists[key] = slices.Delete(lists[key], i, i+1); len(lists[key]) == 0 {
+		delete(lists, key)
 	}
 	return true
 }
@@ -120,6 +138,14 @@ func (q *aheadQueues) take(c *candidates, tier policy.Tier, isUsable proxyTest) 
 		}
 	}
 	return nil
+}
+
+// makeWayFor is called when t begins. It closes a connection to the host of t that is waiting at the
+// same proxy, because some sites allow each address only one.
+func (q *aheadQueues) makeWayFor(t *Try) {
+	if e := q.find(t.exit.Proxy, t.subject.Host); e != nil && !e.isTaken {
+		q.discard(e)
+	}
 }
 
 // release is called when t ends. If t was never sent, as when its request has entered a pacing queue

@@ -205,6 +205,7 @@ func (m *Manager) register(t *Try, now time.Time) {
 	p := t.exit.Proxy
 	t.stock = p.OpenStock()
 	t.failing = p.Record.Reputation.IsAvoidedEverywhere(now)
+	m.ahead.queues.makeWayFor(t)
 	m.tries.add(t)
 	p.AddLoad(1)
 	m.inventory.Vendor.Use(t.exit.Vendor)

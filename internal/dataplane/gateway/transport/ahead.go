@@ -17,8 +17,8 @@ const longestAhead = time.Minute
 // Opener opens connections to sites ahead of the requests that will use them. Like Sender, it can
 // be simulated. Only an attempt whose route has TakesAhead gets such a connection.
 type Opener interface {
-	// WantsAhead reports whether a request to the server would need a new connection on the
-	// route, and whether the proxy has room for an unused one. It does not block.
+	// WantsAhead reports whether the route's proxy has no idle connection to the server, for any
+	// owner, and has room for an unused one. It does not block.
 	WantsAhead(to Server, r *Route) bool
 	// OpenAhead opens a tunnel and completes the gateway's own TLS handshake. It blocks until then,
 	// and returns soon after ctx ends. It does not use r.User.
@@ -42,7 +42,7 @@ type AheadConn interface {
 // WantsAhead implements Opener.
 func (t *Transport) WantsAhead(to Server, r *Route) bool {
 	a := t.attemptAhead(to, r)
-	return t.room.allowsUnused(a) && !t.idle.hasOpen(&a.key)
+	return t.room.allowsUnused(a) && !t.idle.hasOpen(r.ProxyID, to.Address)
 }
 
 // OpenAhead implements Opener. The connection waits among the idle ones, so that it is closed like

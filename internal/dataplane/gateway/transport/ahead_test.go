@@ -21,7 +21,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-var shop = Server{Address: "shop.test:443", ServerName: "shop.test"}
+var (
+	shop = Server{Address: "shop.test:443", ServerName: "shop.test"}
+	news = Server{Address: "news.test:443", ServerName: "news.test"}
+)
 
 // aheadRig is a transport with a --via proxy, and a route through an entry of a list behind it.
 type aheadRig struct {
@@ -104,7 +107,7 @@ func TestAhead_TheHandshakesOfAUsedConnectionCountForItsRequest(t *testing.T) {
 
 func TestAhead_AStallAtTheViaProxyClosesAWaitingConnectionAndAllowsNoNewOne(t *testing.T) {
 	r, _ := openedAhead(t)
-	if n := r.idle.countBehindVia(); n != 1 || !r.WantsAhead(shop, r.route) {
+	if n := r.idle.countBehindVia(); n != 1 || !r.WantsAhead(news, r.route) {
 		t.Fatalf("%d connections count for the --via proxy", n)
 	}
 
@@ -118,6 +121,15 @@ func TestAhead_AStallAtTheViaProxyClosesAWaitingConnectionAndAllowsNoNewOne(t *t
 	}
 }
 
+func TestAhead_IsNotWantedBesideAConnectionOfAnotherPrincipal(t *testing.T) {
+	r, _ := openedAhead(t)
+	ofTeam := *r.route
+	ofTeam.Owner.Principal = "team"
+	if r.WantsAhead(shop, &ofTeam) {
+		t.Error("a second connection from the same address is wanted")
+	}
+}
+
 func TestAhead_IsNotWantedWhereConnectionsAreLimited(t *testing.T) {
 	for name, limit := range map[string]func(*room){
 		"by the proxy": func(r *room) { r.markFull("entry") },
@@ -126,7 +138,7 @@ func TestAhead_IsNotWantedWhereConnectionsAreLimited(t *testing.T) {
 		},
 	} {
 		r, _ := openedAhead(t)
-		if limit(r.room); r.WantsAhead(shop, r.route) {
+		if limit(r.room); r.WantsAhead(news, r.route) {
 			t.Error("a connection is wanted although they are limited", name)
 		}
 	}

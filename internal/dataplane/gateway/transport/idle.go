@@ -235,13 +235,13 @@ func (c *idleConnections) has(proxyID string) bool {
 	return list != nil && len(list.conns) > 0
 }
 
-// hasOpen reports whether there is a connection with that key that its peer has not closed.
-func (c *idleConnections) hasOpen(key *idleKey) bool {
+// hasOpen reports whether a proxy has a connection to address that its peer has not closed.
+func (c *idleConnections) hasOpen(proxyID, address string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list := c.byProxy[key.proxyID]
+	list := c.byProxy[proxyID]
 	return list != nil && slices.ContainsFunc(list.conns, func(idle idleConn) bool {
-		return idle.key == *key && !idle.conn.PeerClosed()
+		return idle.key.address == address && !idle.conn.PeerClosed()
 	})
 }
 
