@@ -49,7 +49,10 @@ func TestUp_FirstStartOnASmallDiskNamesTheSpace(t *testing.T) {
 func TestServe_NeedsNoSpaceForEtcd(t *testing.T) {
 	t.Parallel()
 	u := withDisk(t, "size=30m")
-	u.epx(append([]string{"serve", "--demo", "--detach"}, u.listen...)...)
+	if r := u.run("", append([]string{"serve", "--demo", "--detach"}, u.listen...)...); r.code != 0 ||
+		strings.Contains(r.stdout+r.stderr, "free space") {
+		t.Errorf("epx serve says: %+v", r)
+	}
 	if r := u.run("", "status"); !strings.Contains(r.stdout, "Proxies") ||
 		strings.Contains(r.stdout+r.stderr, "free space") {
 		t.Errorf("epx status says: %+v", r)

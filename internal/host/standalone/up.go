@@ -210,7 +210,11 @@ func (s *supervisor) announce() error {
 		return err
 	}
 	s.onStop(func() { _ = os.Remove(s.dir.path(runningFile)) })
-	if err := s.dir.CheckSpace(); err != nil {
+	checkSpace := s.dir.CheckSpace
+	if s.command == ServeCommand {
+		checkSpace = s.dir.CheckSpaceToServe
+	}
+	if err := checkSpace(); err != nil {
 		fmt.Fprintf(s.Notes, "Warning: %v.\n", err)
 	}
 	return s.Ready(&s.running)
