@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/openfiles"
 )
 
 const (
@@ -97,11 +98,14 @@ func (d *Dialer) connectVia(ctx context.Context, p *proxyspec.Proxy, deadline ti
 	return conn, err
 }
 
-// tunnelVia asks the intermediate proxy d.Via for a tunnel to p. Its errors are *ViaError and
-// *BehindViaError.
+// tunnelVia asks the intermediate proxy d.Via for a tunnel to p. Its errors are *ViaError,
+// *BehindViaError and a lack of open files.
 func (d *Dialer) tunnelVia(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (net.Conn, error) {
 	via := &d.Via.Proxy
 	socket, err := d.connectDirectly(ctx, via, deadline)
+	if openfiles.AreExhausted(err) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, viaFailed(via, err)
 	}

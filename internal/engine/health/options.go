@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/openfiles"
 )
 
 // Defaults of Options.
@@ -102,6 +103,8 @@ func (o *Options) complete() error {
 	}
 	o.Workers = int(positive("Workers", int64(o.Workers), DefaultWorkers))
 	o.SlowWorkers = int(positive("SlowWorkers", int64(o.SlowWorkers), DefaultSlowWorkers))
+	// Probes of silent proxies would otherwise take the open files that requests need.
+	o.SlowWorkers = min(o.SlowWorkers, openfiles.Limit()/4)
 	o.Tick = time.Duration(positive("Tick", int64(o.Tick), int64(DefaultTick)))
 	o.MinReportInterval = time.Duration(positive("MinReportInterval",
 		int64(o.MinReportInterval), int64(DefaultMinReportInterval)))

@@ -106,6 +106,8 @@ type Result struct {
 	// AtVia says that ProberOptions.Via, the proxy through which all other proxies are reached, has
 	// failed. The result is then Inconclusive.
 	AtVia bool
+	// OutOfSockets says that this process could not open a socket. The result is then Inconclusive.
+	OutOfSockets bool
 	// Unpaid says that the proxy has asked for payment, or that its vendor has called the account
 	// exhausted.
 	Unpaid bool
@@ -201,6 +203,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			TargetRefused: failed.targetRefused,
 			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
 			AtVia:         failed.atVia,
+			OutOfSockets:  failed.outOfSockets,
 			Unpaid:        failed.unpaid,
 			Inconclusive:  failed.inconclusive,
 

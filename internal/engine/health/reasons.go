@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/errno"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/openfiles"
 )
 
 // MaxMessageBytes bounds the message of a Result.
@@ -35,6 +36,7 @@ type failure struct {
 	targetRefused bool
 	atProxy       bool
 	inconclusive  bool
+	outOfSockets  bool
 	// loginAdvice follows message, and says how to correct the credentials. It is set only if reason
 	// is ProxyAuthFailed.
 	loginAdvice string
@@ -115,9 +117,9 @@ func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 		return &failure{reason: f.reason, message: err.Error()}
 	case errors.As(err, &handshake):
 		return proxyTLSFailure(handshake.Err)
-	case slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM},
-		errno.Of(err)):
-		f.message, f.inconclusive = "the operator has run out of sockets", true
+	case openfiles.AreExhausted(err), slices.Contains([]syscall.Errno{syscall.ENOBUFS, syscall.ENOMEM}, errno.Of(err)):
+		f.message = "this process has run out of sockets; raise its limit on open files (ulimit -n)"
+		f.inconclusive, f.outOfSockets = true, true
 		return f
 	case isTimeout(err):
 		return timedOut(stageDial)

@@ -68,11 +68,11 @@ func (e *Engine) delay(st *state) time.Duration {
 }
 
 // delayAfterInconclusive returns the time until the next probe after an inconclusive result. That is the
-// usual delay, unless the proxy has no verdict yet and ProberOptions.Via has failed. The probe is then
+// usual delay, unless the proxy has no verdict yet and the probe has not reached it. The probe is then
 // repeated soon, because requests cannot use the proxy yet, and its vendor has not seen the probe.
 func (e *Engine) delayAfterInconclusive(st *state, r Result) time.Duration {
 	d := e.delay(st)
-	if !r.AtVia || st.judge.verdict.Health != fleet.HealthUnknown {
+	if endedBeforeProxy := r.AtVia || r.OutOfSockets; !endedBeforeProxy || st.judge.verdict.Health != fleet.HealthUnknown {
 		return d
 	}
 	return min(d, firstVerdictInterval+e.fraction(time.Duration(len(e.states))*spreadPerProxy))

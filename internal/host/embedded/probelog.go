@@ -24,6 +24,8 @@ type Failures struct {
 	MayBeProbeURL bool
 	// HasVia says that the probes go through the proxy of --via.
 	HasVia bool
+	// Shortage is empty unless a probe has failed for lack of sockets, which counts against no proxy.
+	Shortage string
 }
 
 // probeLog keeps the failure of each proxy's last probe until it is stopped. A verdict has a reason
@@ -34,6 +36,8 @@ type probeLog struct {
 	mu sync.Mutex
 	// failures is nil once the log is stopped.
 	failures map[types.NamespacedName]health.Result
+	// shortage is as in Failures.
+	shortage string
 }
 
 func newProbeLog(p health.Prober) *probeLog {
@@ -46,9 +50,12 @@ func (l *probeLog) Probe(ctx context.Context, t health.Target) health.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if result.OK {
+	switch {
+	case result.OK:
 		delete(l.failures, t.Key)
-	} else if l.failures != nil && !result.AtVia {
+	case result.OutOfSockets:
+		l.shortage = "some health checks were skipped, because " + result.Message
+	case l.failures != nil && !result.AtVia:
 		l.failures[t.Key] = result
 	}
 	return result
@@ -77,7 +84,7 @@ func (l *probeLog) failuresOf(proxies []*fleet.Proxy) Failures {
 	defer l.mu.Unlock()
 
 	slices.SortFunc(proxies, func(a, b *fleet.Proxy) int { return cmp.Compare(a.Key.Name, b.Key.Name) })
-	found := Failures{Proxies: len(proxies)}
+	found := Failures{Proxies: len(proxies), Shortage: l.shortage}
 	counts := map[string]int{}
 	for _, p := range proxies {
 		result, failed := l.failures[p.Key]

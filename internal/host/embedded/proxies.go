@@ -43,6 +43,9 @@ func (e *NoneWorksError) Error() string {
 	if e.Failing > 0 {
 		text += fmt.Sprintf("; %d of %d failed like this: %s", e.Alike, e.Proxies, e.Message)
 	}
+	if e.Shortage != "" {
+		return text + "; " + e.Shortage
+	}
 	return text + e.viaHint
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/openfiles"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -76,7 +77,7 @@ func newChecker(o *Options, via *upstream.Via) *checker {
 			DialPolicy: upstream.RefuseInternal(loopback), Via: via, QuotesRefusals: true,
 		}),
 		settings:    o.probe,
-		concurrency: max(1, min(o.concurrency, maxOpenFiles()-reservedFiles)),
+		concurrency: max(1, min(o.concurrency, openfiles.Limit()-reservedFiles)),
 		notes:       o.Notes,
 	}
 }

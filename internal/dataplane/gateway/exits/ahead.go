@@ -255,7 +255,7 @@ func (o *aheadOpener) dialFailed(e *nextExit, t *Try, fault *transport.Fault, no
 	if !fault.IsInHandshake() {
 		order.request.crawled.Ahead.Refund()
 	}
-	if fault.Cause == transport.ViaFailed { // any other exit would fail in the same way
+	if fault.IsBeforeProxy() {
 		return
 	}
 

@@ -41,6 +41,7 @@ var (
 	InvalidCredentials = of(http.StatusForbidden, "invalid_credentials",
 		"the user name or password is wrong; get them from /v1/access, because an API token is not a gateway password")
 	Overloaded         = retryLater("overloaded", "the gateway has reached --max-connections")
+	OutOfFiles         = retryLater("overloaded", "the gateway has run out of open files; raise its limit (ulimit -n)")
 	TooManyOfPrincipal = retryLater("overloaded", "this principal has reached --max-connections-per-principal")
 	ShareUsedUp        = retryLater("overloaded", "this principal has its share of --max-connections")
 	NoAuthority        = of(http.StatusBadRequest, "invalid_parameter", issuer.ErrNoAuthority.Error())

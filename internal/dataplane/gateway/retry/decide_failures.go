@@ -24,9 +24,11 @@ const (
 
 func (s *State) afterFailure(e *Event) Action {
 	switch {
-	case e.failedAtVia():
-		// Every exit is reached through the via proxy, so any other would fail in the same way.
+	case e.failedBeforeProxy():
 		s.failures.last = e.cause
+		if e.cause == failure.OutOfFiles {
+			return stop(stopOutOfFiles)
+		}
 		return stop(stopViaFailed)
 	case e.isVendorsLimit() && !e.wasInterrupted():
 		return s.afterVendorsLimit(e)

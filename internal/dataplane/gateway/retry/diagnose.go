@@ -84,6 +84,8 @@ func diagnose(e *Event, inspected bool) (*message.Failure, exits.Blame) {
 		return failure.OfVendor(f.Vendor), vendorBlame[f.Vendor.Meaning]
 	case transport.ViaFailed:
 		return failure.ViaFailed, exits.BlameNobody
+	case transport.OutOfFiles:
+		return failure.OutOfFiles, exits.BlameNobody
 	case transport.Unprocessed:
 		return message.Unprocessed, exits.BlameNobody
 	case transport.NeedsHTTP1:

@@ -89,10 +89,10 @@ func (e *Event) shouldHaveWorked() bool {
 	return e.JustReached || e.Listed && e.blame == exits.BlameProxy
 }
 
-// failedAtVia reports whether the try has failed at the via proxy, through which all other proxies
-// are reached.
-func (e *Event) failedAtVia() bool {
-	return e.Fault.Cause == transport.ViaFailed && !e.wasInterrupted()
+// failedBeforeProxy reports whether the try has failed for lack of open files, or at the via proxy,
+// through which all other proxies are reached.
+func (e *Event) failedBeforeProxy() bool {
+	return e.Fault.IsBeforeProxy() && !e.wasInterrupted()
 }
 
 // noteOutage updates the state of the request's proxy outage with e, before the other rules see e.
@@ -115,7 +115,7 @@ func (s *State) noteOutage(e *Event) {
 			s.outage.state = noOutage
 		}
 	case e.Kind == Failed:
-		if e.failedAtVia() || e.stoppedAtProxy() && (e.shouldHaveWorked() || s.outage.state != noOutage) {
+		if e.failedBeforeProxy() || e.stoppedAtProxy() && (e.shouldHaveWorked() || s.outage.state != noOutage) {
 			s.failRound()
 		}
 	default:
@@ -150,7 +150,7 @@ func (s *State) failRound() {
 // rules give up after e.
 func (s *State) outlastsOutage(e *Event) bool {
 	mayWait := s.outage.state == roundFailed && !e.isOverBudget() && e.Now.Before(s.Deadline)
-	return mayWait && (e.Kind == NoExit || e.NeedsProbe || e.failedAtVia() || e.stoppedAtProxy())
+	return mayWait && (e.Kind == NoExit || e.NeedsProbe || e.failedBeforeProxy() || e.stoppedAtProxy())
 }
 
 // beginRound pauses the request before a new round of tries during a proxy outage, and forgets the

@@ -155,3 +155,12 @@ func TestProxyOutage_BlamesNobodyForTheViaProxy(t *testing.T) {
 		"a strict session fails": {boundBy(page, StrictSession), 4, []played{viaDown}, "fail upstream_failed (nobody)"},
 	})
 }
+
+func TestProxyOutage_BlamesNobodyForALackOfOpenFiles(t *testing.T) {
+	noFile := fault(transport.OutOfFiles, transport.Dialing)
+
+	checkStories(t, map[string]story{
+		"a request waits":  {page, 1, times(2, noFile), "retry in 250ms (nobody), retry in 500ms (nobody)"},
+		"the wait is over": {page, 4, []played{noFile, noFile.after(time.Minute)}, "... fail overloaded (nobody)"},
+	})
+}

@@ -219,6 +219,8 @@ const (
 	stopNoExit Rule = "Stop/no-exit"
 	// The `--via` proxy has failed, and every exit is reached through it.
 	stopViaFailed Rule = "Stop/via-proxy-failed"
+	// The gateway has reached its limit on open files, and has no unused connection left to close.
+	stopOutOfFiles Rule = "Stop/out-of-open-files"
 )
 
 // A Budget ends the request.

@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/openfiles"
 )
 
 // connect opens a new connection for req, attaches it to a.User, and returns it. If the handshake
@@ -91,6 +92,9 @@ func (t *Transport) open(
 	deadline = wire.Deadline(a.ConnectTimeout)
 	dial := t.room.via.begin(a)
 	conn, err = t.spares.dial(ctx, a.Proxy, stock, a.account)
+	for err != nil && openfiles.AreExhausted(err) && t.freeFiles() {
+		conn, err = t.spares.dial(ctx, a.Proxy, nil, a.account)
+	}
 	t.room.via.end(dial, err == nil)
 	if err == nil {
 		err = a.attach(conn)

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/openfiles"
 )
 
 // Fault says why a request has got no response, in terms that hold for every protocol.
@@ -83,6 +84,8 @@ const (
 	Withheld
 	// ViaFailed is for a failure of the --via proxy, through which all other proxies are reached.
 	ViaFailed
+	// OutOfFiles is for a connection that the gateway could not open because of its limit on open files.
+	OutOfFiles
 )
 
 // Progress says how far a request has got on its way to the site. Each value includes those before it.
@@ -136,6 +139,8 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = NeedsHTTP1
 	case errors.Is(err, http2.ErrRefused):
 		f.Cause = Unprocessed
+	case openfiles.AreExhausted(err):
+		f.Cause = OutOfFiles
 	case isVia:
 		f.Cause = ViaFailed
 	case f.Vendor != nil:
@@ -177,6 +182,10 @@ func (a *Attempt) fault(err error) *Fault {
 func (f *Fault) ClosedWhileIdle() bool {
 	return f.Reused && (f.Cause == Closed || f.Cause == Unprocessed)
 }
+
+// IsBeforeProxy reports whether the failure lies on the gateway's side of the proxy, so that any other
+// proxy would fail in the same way.
+func (f *Fault) IsBeforeProxy() bool { return f.Cause == ViaFailed || f.Cause == OutOfFiles }
 
 // IsInHandshake reports whether the tunnel was open, and the TLS handshake with the site has failed.
 func (f *Fault) IsInHandshake() bool {

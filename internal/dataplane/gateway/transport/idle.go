@@ -95,12 +95,15 @@ type idleList struct {
 // idleConnections is the pool of connections that wait for their next request.
 type idleConnections struct {
 	lifetime time.Duration
+	// most bounds count, so that the process does not run out of open files.
+	most int
 
 	mu      sync.Mutex
 	byProxy map[string]*idleList
 	// proxyOfExit maps each exit of a rotating proxy that has had an idle connection to the ID of
 	// that proxy.
 	proxyOfExit map[string]string
+	count       int
 	weight      int
 	// behindVia counts the connections that lead through the --via proxy.
 	behindVia int
@@ -109,8 +112,10 @@ type idleConnections struct {
 	closed bool
 }
 
-func newIdleConnections(lifetime time.Duration) *idleConnections {
-	return &idleConnections{lifetime: lifetime, byProxy: map[string]*idleList{}, proxyOfExit: map[string]string{}}
+func newIdleConnections(lifetime time.Duration, most int) *idleConnections {
+	return &idleConnections{
+		lifetime: lifetime, most: most, byProxy: map[string]*idleList{}, proxyOfExit: map[string]string{},
+	}
 }
 
 // get returns a connection that its peer has not closed, or nil.
@@ -167,6 +172,7 @@ func (c *idleConnections) put(key *idleKey, conn idler, usedOnce bool) {
 		usedOnce: usedOnce,
 	})
 
+	c.count++
 	c.weight += key.weight()
 	if key.behindVia {
 		c.behindVia++
@@ -189,7 +195,7 @@ func (c *idleConnections) trimLocked(list *idleList) {
 		c.removeLocked(list, 0).Cut()
 	}
 
-	for c.weight > maxIdle {
+	for c.weight > maxIdle || c.count > c.most {
 		c.removeLocked(c.oldListLocked(everyConn), 0).Cut()
 	}
 }
@@ -217,6 +223,7 @@ func (c *idleConnections) oldListLocked(which func(*idleConn) bool) (oldest *idl
 func (c *idleConnections) removeLocked(list *idleList, i int) idler {
 	idle := list.conns[i]
 	list.conns = slices.Delete(list.conns, i, i+1)
+	c.count--
 	c.weight -= idle.key.weight()
 	if idle.key.behindVia {
 		c.behindVia--
@@ -298,6 +305,19 @@ func (c *idleConnections) closeOld(which func(*idleConn) bool, n int) (closed in
 		conn.Cut()
 	}
 	return closed
+}
+
+// closeAnyOld closes up to n old connections, even if their proxies have closed them already. It reports
+// whether there were any.
+func (c *idleConnections) closeAnyOld(n int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	n = min(n, c.count)
+	for range n {
+		c.removeLocked(c.oldListLocked(everyConn), 0).Cut()
+	}
+	return n > 0
 }
 
 // dropLocked closes the connections through a proxy that satisfy the predicate which.

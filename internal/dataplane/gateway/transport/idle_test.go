@@ -12,7 +12,7 @@ func (c *quietConn) PeerClosed() bool { return false }
 func (c *quietConn) Cut()             { c.cut = true }
 
 func TestIdle_ABroadCrawlDoesNotDisplaceAConnectionInRegularUse(t *testing.T) {
-	idle, regular := newIdleConnections(idleTime), &quietConn{}
+	idle, regular := newIdleConnections(idleTime, maxIdle), &quietConn{}
 	defer idle.close()
 
 	idle.put(&idleKey{proxyID: "p", address: "regular"}, regular, false)

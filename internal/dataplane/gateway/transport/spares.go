@@ -98,6 +98,8 @@ func (k *Stock) wantsSpare(now time.Time) bool {
 type spares struct {
 	o      Options
 	dialer *upstream.Dialer
+	// most bounds all.
+	most int
 	// life is canceled by the method stop.
 	life       context.Context //nolint:containedctx // spares outlive the requests that order them
 	end        context.CancelFunc
@@ -108,8 +110,8 @@ type spares struct {
 	all map[*spare]struct{}
 }
 
-func newSpares(o Options, dialer *upstream.Dialer) *spares {
-	s := &spares{o: o, dialer: dialer, all: map[*spare]struct{}{}}
+func newSpares(o Options, dialer *upstream.Dialer, most int) *spares {
+	s := &spares{o: o, dialer: dialer, most: most, all: map[*spare]struct{}{}}
 	s.life, s.end = context.WithCancel(context.Background())
 	return s
 }
@@ -127,7 +129,7 @@ func (s *spares) take(k *Stock, c *account, failing bool) (conn *wire.Conn) {
 		s.removeLocked(k.spares[i])
 	}
 
-	if k.wantsSpare(now) && !failing && len(s.all) < maxSpares && s.life.Err() == nil {
+	if k.wantsSpare(now) && !failing && len(s.all) < s.most && s.life.Err() == nil {
 		s.orderLocked(k, c)
 	}
 	return conn
@@ -289,12 +291,16 @@ func (s *spares) stop() {
 	s.discardAll()
 }
 
-func (s *spares) discardAll() {
+// discardAll reports whether there were any spares.
+func (s *spares) discardAll() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	hadAny := len(s.all) > 0
 	for unused := range s.all {
 		s.discardLocked(unused)
 	}
+	return hadAny
 }
 
 func (s *spares) emptyLocked(k *Stock) {

@@ -31,6 +31,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/openfiles"
 )
 
 // socketClock is the real clock, which times idle connections and a proxy's reactions to them. As
@@ -83,7 +84,8 @@ type Transport struct {
 
 // New returns a transport that connects to no External proxy in an internal network.
 func New(o Options) *Transport {
-	t := &Transport{o: o, idle: newIdleConnections(cmp.Or(o.IdleTime, idleTime))}
+	mostIdle, mostSpares := unusedLimits(openfiles.Limit())
+	t := &Transport{o: o, idle: newIdleConnections(cmp.Or(o.IdleTime, idleTime), mostIdle)}
 	t.verifier = sitecert.New(o.SiteRoots, o.Clock)
 	t.fallbacks = newFallbacks(o.Clock)
 	t.versions = newSiteVersions()
@@ -91,7 +93,7 @@ func New(o Options) *Transport {
 	t.dialer.Via = o.Via
 	t.shared = newSharedConnections(t.idle)
 	t.browsers = &browserLimits{byKey: map[browserKey]*browserLimit{}}
-	t.spares = newSpares(o, &t.dialer)
+	t.spares = newSpares(o, &t.dialer, mostSpares)
 	t.room = newRoom(t.idle, t.spares, o.ConnectTimeout/2)
 	t.AllowExternal(nil)
 	return t

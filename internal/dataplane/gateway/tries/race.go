@@ -133,7 +133,7 @@ func (r *race) finish(t *RoundTrip) {
 	var conclusion exits.Conclusion
 	switch {
 	case failed && t.Fault.Progress == transport.Dialing:
-		if t.Fault.Cause != transport.ViaFailed {
+		if !t.Fault.IsBeforeProxy() {
 			conclusion.Blame = exits.BlameProxy
 		}
 		r.addLoss(Loss{Dead: t.Exit})
