@@ -29,9 +29,12 @@ import (
 const mostSummarizedSites = 5
 
 // failingProxies describes the proxies that have failed their last probe, if there are any.
-func failingProxies(f embedded.Failures) []string {
+func failingProxies(f embedded.Failures) (lines []string) {
+	if f.Shortage != "" {
+		lines = append(lines, f.Shortage)
+	}
 	if f.Failing == 0 {
-		return nil
+		return lines
 	}
 
 	line := fmt.Sprintf("%d of %s failed the last health check",
@@ -40,7 +43,7 @@ func failingProxies(f embedded.Failures) []string {
 		line += fmt.Sprintf(", %d of them like this", f.Alike)
 	}
 
-	lines := []string{line + ": " + f.Message}
+	lines = append(lines, line+": "+f.Message)
 	if f.HasVia && f.Reason == v1alpha1.ReasonTimeout {
 		lines = append(lines, "those proxies may work, because health checks also time out if the --via proxy is full; "+
 			"raise its limit on connections, or use a shorter list")
