@@ -1,3 +1,5 @@
+//go:build unix
+
 // Package scratch gives a process its own directory for temporary files. If a process is killed,
 // the next process removes the files that it left, which may contain secrets. That is needed
 // because a Pod's temporary directory outlives the container.

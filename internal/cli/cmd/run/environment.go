@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
 )
 
 // environment says how the command is to use the gateway, or its local port if that is open.
@@ -105,13 +106,14 @@ func (l launch) setTrustVariables() (remove func(), _ error) {
 	}
 
 	const failure = "--inspect: storing the CA bundle: %w; set TMPDIR, or TMP on Windows, to a writable directory"
-	dir, err := os.MkdirTemp("", "epx-")
-	if err != nil {
+	dir, err := scratch.New(os.TempDir())
+	if dir == nil { // Any other error concerns only what a killed run has left.
 		return remove, fmt.Errorf(failure, err)
 	}
-	remove = func() { _ = os.RemoveAll(dir) } // It holds no secret.
+	remove = func() { _ = dir.Close() } // It holds no secret.
 
-	variables, notices, err := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: dir}.Variables()
+	trust := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: dir.Path}
+	variables, notices, err := trust.Variables()
 	if err != nil {
 		return remove, fmt.Errorf(failure, err)
 	}
