@@ -11,7 +11,7 @@ import (
 const root = "../.."
 
 // otherPages are the pages of docs/reference that this program does not write.
-var otherPages = []string{"epx.md", "gateway.md", "README.md", "api.md", "flags.md", "guarantees.md", "logs.md", "metrics.md"}
+var otherPages = []string{"epx.md", "gateway.md", "README.md", "api.md", "flags.md", "guarantees.md", "logs.md", "metrics.md", "summary.md"}
 
 // TestThePagesAreUpToDate checks that the pages in docs/reference match the current code, and that
 // no obsolete generated page is left.
