@@ -135,9 +135,15 @@ func (v Verdict) Remedy(in Installation, confirmedRate string) Remedy {
 		return remedy
 	case !limitsExits || rate == "":
 		return Remedy{Text: join(v.Cause, v.Action)}
-	case in.Kind == Run:
-		return Remedy{Text: join(v.Cause, "--rate-per-exit "+rate+" stays below its limit")}
 	}
-	return changeSite(f, in, v.Cause+". To stay below its limit, ",
-		"set spec.rateLimit.perExit to "+rate, "--rate-per-exit "+rate)
+
+	flag := "--rate-per-exit " + rate
+	advice, purpose := flag+" stays below its limit", "To stay below its limit, "
+	if confirmedRate == "" { // In a short crawl, a burst lifts the learned rate above the limit.
+		advice, purpose = "no rate is confirmed yet, so try "+flag+" or less", "No rate is confirmed yet. To try the learned one, "
+	}
+	if in.Kind == Run {
+		return Remedy{Text: join(v.Cause, advice)}
+	}
+	return changeSite(f, in, v.Cause+". "+purpose, "set spec.rateLimit.perExit to "+rate, flag)
 }

@@ -17,10 +17,10 @@ func TestVerdict_HasOneCauseAndOneAction(t *testing.T) {
 		want          string
 	}{
 		{[]client.SiteFinding{ban, limit}, "114/m", "probably limits the rate (503); --rate-per-exit 114/m stays below its limit"},
-		{[]client.SiteFinding{limit}, "", "probably limits the rate (503); --rate-per-exit 130/m stays below its limit"},
+		{[]client.SiteFinding{limit}, "", "probably limits the rate (503); no rate is confirmed yet, so try --rate-per-exit 130/m or less"},
 		{
 			[]client.SiteFinding{{Conclusion: "errs", Sign: "503", Unsure: true}}, "",
-			"was paced at a learned rate (503); --rate-per-exit 130/m stays below its limit",
+			"was paced at a learned rate (503); no rate is confirmed yet, so try --rate-per-exit 130/m or less",
 		},
 		{[]client.SiteFinding{ban}, "", "probably bans addresses (403); replace the refused addresses"},
 		{[]client.SiteFinding{limit, down}, "", "seems to have been down for 90 s (503); run the crawl again once it is back"},

@@ -41,7 +41,8 @@ type Median struct {
 // MedianFor returns the Median of those earlier runs with which d can be compared.
 func MedianFor(d *Document, earlier []*Document) Median {
 	good := slices.DeleteFunc(slices.Clone(earlier), func(e *Document) bool {
-		return e.Outcome != Succeeded || e.Incomplete || e.Inspected != d.Inspected
+		hasNoPage := e.Inspected && e.Job.CountedPages == 0
+		return e.Outcome != Succeeded || e.Incomplete || hasNoPage || e.Inspected != d.Inspected
 	})
 	if len(good) == 0 {
 		return Median{}
