@@ -215,6 +215,7 @@ func TestJob_KeepsThirtyRunsAndTheResponsesOfFive(t *testing.T) {
 }
 
 func TestJob_BrokenStateCostsAWarningAndNoCrawl(t *testing.T) {
+	t.Parallel()
 	const script = "curl -s https://shop.test/1"
 	for name, c := range map[string]struct {
 		warning string

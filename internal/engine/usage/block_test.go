@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"strings"
 	"bytes"
 	"compress/flate"
 	"encoding/json"
@@ -10,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
