@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
@@ -74,12 +75,21 @@ func (c *candidates) hasBetterExit(t *Try) bool {
 	return false
 }
 
-// passedExitMayBeAtFault reports whether an exit that has refused the request for an unknown reason
-// has since turned out to have caused the refusal, or is being tested.
-func (c *candidates) passedExitMayBeAtFault() bool {
+// passedExitIsAtFault reports whether an exit that has refused the request for an unknown reason
+// has since turned out to have caused the refusal.
+func (c *candidates) passedExitIsAtFault() bool {
 	return slices.ContainsFunc(c.need.Exclusions.Unproven, func(t *Try) bool {
-		return t.exit.Proxy.Removed || !c.isEligible(t.exit, inCooldown|heldBack)
+		return t.exit.Proxy.Removed || c.standing(t.exit).Access > blocks.AwaitsControl ||
+			!c.isEligible(t.exit, inCooldown)
 	})
+}
+
+// passedExitMayBeAtFault reports whether an exit that has refused the request for an unknown reason
+// may have caused the refusal. Unlike passedExitIsAtFault, it also counts an exit that control
+// requests are still testing.
+func (c *candidates) passedExitMayBeAtFault() bool {
+	isHeldBack := func(t *Try) bool { return !c.isEligible(t.exit, heldBack) }
+	return slices.ContainsFunc(c.need.Exclusions.Unproven, isHeldBack) || c.passedExitIsAtFault()
 }
 
 // HasPeer reports whether the tier of t has another available proxy that matches its client.

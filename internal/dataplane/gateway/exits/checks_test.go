@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
@@ -401,5 +402,32 @@ func (g *gateway) makeFlaky(name string) {
 		}).ends(exits.Conclusion{Blame: exits.BlameChance})
 		r.need.Doubts.Setbacks = []exits.Setback{r.findings.Setback}
 		r.gets(name).isServed()
+	}
+}
+
+// A crawl of URLs that must not be fetched again has no control, so a request must notice when
+// others have shown its earlier exit to be the cause.
+func TestVerdict_WithoutAControlBlamesAnEarlierExitThatHasBeenBanned(t *testing.T) {
+	once := func(q *exits.Query) { q.Page.Use = ownership.NoRefetch }
+	for name, c := range map[string]struct {
+		kind   option
+		banned bool
+		want   rules.Basis
+	}{
+		"if it has":              {once, true, rules.EarlierExit},
+		"not if it has not":      {once, false, rules.OwnRejection},
+		"not if a control works": {plain, true, rules.OwnRejection},
+	} {
+		story(t, name, func(g *gateway) {
+			g.set("a b")
+			g.page(c.kind, via("a")).gets("a").isServed()
+			g.page(c.kind, via("b")).gets("b").isServed()
+			r := g.page(c.kind).gets("a").unproven()
+			if c.banned {
+				g.ban("a")
+			}
+			explanation, _, _ := r.gets("b").isRejected(forbidden).verdict()
+			expect(g, "the basis", explanation.Basis, c.want)
+		})
 	}
 }

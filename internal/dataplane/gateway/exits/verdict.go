@@ -232,11 +232,13 @@ func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
 
 	m, t, verdict := s.t.m, s.t, s.rejection.Verdict
 	mayAwaitPages := now.Before(timing.Earliest(t.request().Page.Deadline, t.sent.Add(m.o.Patience)))
+	onlyOtherExitsCanTell := verdict == blocks.Unknown && s.rejection.LacksControl()
 	return rules.Wait{
 		ExitWasReplaced:     t.isOutdated(),
 		RefusedBesideOthers: s.overlapping != nil,
 		GroupHasWorked:      m.evidence.Assess(&t.subject).Group.HasWorked,
 		OthersAreUnderWay:   mayAwaitPages && slices.ContainsFunc(s.overlapping, (*Try).isOpen),
+		EarlierExitWasCause: onlyOtherExitsCanTell && t.search.candidatesLocked(need, now).passedExitIsAtFault(),
 		OtherExitIsFree:     verdict == blocks.Undecided && isBetterOffElsewhere(t, need, now),
 	}
 }

@@ -25,6 +25,8 @@ const (
 
 	// freeTries are the rejections that the exit or the login has or may have caused.
 	freeTries
+	// chanceTries were retried as random rejections, after the verdict blocks.Occasional.
+	chanceTries
 	// forbiddenTries have got the verdict blocks.Forbidden. The second try gets past a random 403.
 	forbiddenTries
 	// tierTries are the rejections that the URL may have caused, since they last moved the request up.

@@ -146,7 +146,13 @@ func (s *State) afterExitsFault(e *Event) Action {
 		// The rate limit is probably not per address. The request pauses, so that it does not use
 		// up its tries on a long list of exits.
 		rule = retryManyRejections
-		pause = forRecovery.After((free - quickFree) / 3)
+		pause = forLimit.After((free - quickFree) / 3)
+	case e.Verdict == blocks.ProbablyOccasional && s.tries.used(chanceTries) > 0 &&
+		b.sign.Outcome == site.Limited && s.left(usualTries)-e.Strikes <= 2:
+		// The next try may be the request's last, so the pause is long enough to outlast a limit on
+		// requests per second.
+		rule = retryLastAfterLimit
+		pause = e.restOf(lastPause)
 	case e.Strikes > 0 && e.Verdict != blocks.Paused:
 		// Changing the exit without a pause has not helped.
 		rule = retryQuickTryFailed
@@ -160,12 +166,13 @@ func (s *State) afterExitsFault(e *Event) Action {
 // because only then may that tier do better.
 func (s *State) afterChance(e *Event) Action {
 	b := &s.blocked
-	pause := e.restOf(forLuck.After(s.spent() + e.Strikes))
+	pause := e.restOf(forLuck.After(s.tries.used(chanceTries) + e.Strikes))
 	if b.sign.Outcome == site.Limited {
 		// The rate limit may apply to only a part of the site, so the request waits as long as the
 		// site has asked.
 		pause = max(pause, b.retryAfter)
 	}
+	s.tries.charge(chanceTries)
 	s.spend(e)
 
 	left := s.left(usualTries) - e.Strikes + e.ExtraTries

@@ -50,6 +50,21 @@ func TestRejections_TheLastTryOutlastsAQuotaPerSecond(t *testing.T) {
 		"a short wait still allows the last try": {
 			page, 2, []played{limited(0), chance.after(59 * time.Second)}, "verdict, retry in 250ms",
 		},
+		"a guess may precede the last try too": {
+			page, 3, []played{limited(0), chance, limited(0), guessed}, "... verdict, retry in 1.25s",
+		},
+		"not while many tries are left": {
+			page, 9, []played{limited(0), chance, limited(0), guessed}, "... verdict, retry",
+		},
+		"nor if the exit has been the only suspect": {
+			page, 2, []played{limited(0), guessed}, "verdict, retry",
+		},
+		"nor if the exit is paused, so that the request takes another": {
+			page, 3, []played{limited(0), chance, limited(0), held}, "... verdict, retry",
+		},
+		"a server error is no quota": {
+			page, 3, []played{serverError, chance, serverError, guessed}, "... verdict, retry",
+		},
 	})
 }
 

@@ -52,8 +52,13 @@ func (h *history) pass(e *Event, was tryKind) {
 // further tries avoid the exit although it was not shown to be the cause of the rejection, because
 // that exit has not helped.
 func (h *history) addVerdict(e *Event, was tryKind) {
-	if e.Basis != rules.OwnRejection {
+	switch e.Basis {
+	case rules.ConcurrentPage, rules.IdleExit:
 		return
+	case rules.EarlierExit:
+		h.Exclusions = exits.Exclusions{Failed: h.Exclusions.Failed}
+		return
+	case rules.OwnRejection:
 	}
 
 	if e.Verdict == blocks.Paused || e.Verdict == blocks.PausedOnSuspicion {

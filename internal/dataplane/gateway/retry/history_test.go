@@ -232,7 +232,12 @@ func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
 			[]step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Paused, basis(rules.ConcurrentPage))},
 			"passed a0",
 		},
-		"an earlier exit may turn out to be at fault while the request finds none": {
+		"an earlier exit turns out to be at fault": {
+			aPage,
+			[]step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused, basis(rules.EarlierExit))},
+			"",
+		},
+		"or does so while the request finds none": {
 			aPage, []step{refuses("a0", blocks.Unknown, unproven), findsNone(exits.WaitAfterAll, 0)},
 			"unproven a0",
 		},

@@ -14,7 +14,10 @@ var (
 	forLuck = backoff.Doubling{First: 250 * time.Millisecond, Limit: 2 * time.Second}
 	// forRecovery has the pauses that let a site recover or a rate limit expire, once changing the
 	// exit alone has not helped.
-	forRecovery = backoff.Doubling{First: 250 * time.Millisecond, Limit: 8 * time.Second}
+	forRecovery = backoff.Doubling{First: 250 * time.Millisecond, Limit: 4 * time.Second}
+	// forLimit has the pauses for a request that is rejected through one exit after another, in
+	// tries that do not count against maxTries.
+	forLimit = backoff.Doubling{First: 250 * time.Millisecond, Limit: 8 * time.Second}
 	// forGuest has the pauses between tries at a host that has served no page yet, and seems to
 	// belong to a hosting platform whose hosts share one rate limit.
 	forGuest = backoff.Doubling{First: time.Second, Limit: 4 * time.Second}

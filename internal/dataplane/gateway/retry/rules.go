@@ -25,6 +25,8 @@ const (
 	// More than eight tries were rejected without counting, which suggests an outage or a limit on
 	// the whole site. The request pauses between tries instead of running through a long list.
 	retryManyRejections Rule = "Retry/many-rejections"
+	// The next try may be the last, so it waits long enough to outlast a limit per second.
+	retryLastAfterLimit Rule = "Retry/last-try-after-limit"
 	// The URL or chance is to blame. The try counts, and the next follows after a short pause.
 	retryMayBeChance Rule = "Retry/may-be-chance"
 	// The request has used up its tries, but gets another after a pause. Each try that proves little

@@ -14,6 +14,13 @@ type Wait struct {
 	// OthersAreUnderWay says that some of the tries that used the same exit at the same time have
 	// not ended, and are worth waiting for.
 	OthersAreUnderWay bool
+
+	// The last two fields cost a search through other exits, so each is set only for the verdict
+	// that needs it.
+
+	// EarlierExitWasCause says that the verdict is Unknown, that the crawl has no URL for control
+	// requests, and that an exit which the request has left was paused or banned since.
+	EarlierExitWasCause bool
 	// OtherExitIsFree says that the verdict is Undecided, that the control request is late or
 	// queued behind a rate, and that another exit could take the request.
 	OtherExitIsFree bool
@@ -30,6 +37,9 @@ const (
 	// the site has since served the exit's group, though not necessarily this exit. That suggests a
 	// limit on connections, so the request gets a free retry. The rule itself pauses no exit.
 	ConcurrentPage
+	// EarlierExit is for an exit that the request has left, and that has turned out to have caused
+	// its rejection.
+	EarlierExit
 	// IdleExit means that the control request is late or queued behind a rate limit, and that
 	// another exit could take the request.
 	IdleExit
@@ -71,6 +81,13 @@ var WhileWaiting = newTable("WhileWaiting", []Rule[Wait, Shortcut]{
 		Name: "concurrent-try-is-under-way",
 		When: func(v Wait) bool { return v.OthersAreUnderWay },
 		Then: Shortcut{Verdict: Undecided},
+	},
+	{
+		// Without control requests, a request could use up its tries before other requests have
+		// shown that its exits have caused its rejections.
+		Name: "earlier-exit-was-cause",
+		When: func(v Wait) bool { return v.EarlierExitWasCause },
+		Then: Shortcut{Verdict: Paused, Basis: EarlierExit},
 	},
 	{
 		// The control request that tests a silent or paced exit can take minutes, and another exit is
