@@ -26,32 +26,25 @@ type Folder struct {
 	lock *os.File
 }
 
-// tries is how many times New tries to create its directory. Another process can mistake a new
-// directory for an abandoned one, and remove it before it is locked.
-const tries = 3
-
 // New creates a directory below parent that only its owner can read, and removes the directories of
 // processes that have ended. It does not block.
-func New(parent string) (f *Folder, err error) {
-	for range tries {
-		if f, err = locked(parent); err == nil {
-			return f, sweep(parent)
-		}
-	}
-	return nil, err
-}
-
-func locked(parent string) (*Folder, error) {
+func New(parent string) (*Folder, error) {
 	path, err := os.MkdirTemp(parent, prefix)
 	if err != nil {
 		return nil, fmt.Errorf("creating a temporary directory: %w", err)
 	}
 
-	lock, err := take(path, os.O_CREATE)
+	// The file gets its name only once it is locked, or another process could take it for abandoned.
+	unnamed := filepath.Join(path, lockName+".new")
+	lock, err := take(unnamed, os.O_CREATE)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("locking %s: %w", path, err), os.RemoveAll(path))
 	}
-	return &Folder{path, lock}, nil
+	f := &Folder{path, lock}
+	if err := os.Rename(unnamed, filepath.Join(path, lockName)); err != nil {
+		return nil, errors.Join(fmt.Errorf("locking %s: %w", path, err), f.Close())
+	}
+	return f, sweep(parent)
 }
 
 // Close removes the directory and everything in it.
@@ -60,9 +53,9 @@ func (f *Folder) Close() error {
 	return errors.Join(os.RemoveAll(f.Path), f.lock.Close())
 }
 
-// take locks the lock file in the directory path, without waiting.
+// take locks the file at path, without waiting.
 func take(path string, flag int) (*os.File, error) {
-	lock, err := os.OpenFile(filepath.Join(path, lockName), os.O_RDWR|syscall.O_NOFOLLOW|flag, 0o600)
+	lock, err := os.OpenFile(path, os.O_RDWR|syscall.O_NOFOLLOW|flag, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +66,7 @@ func take(path string, flag int) (*os.File, error) {
 }
 
 // sweep removes the directories whose lock no process holds. It keeps a directory without a lock
-// file, which is either being created right now, or was abandoned at that moment and is empty.
+// file, which is either being created right now, or was abandoned at that moment and holds no data.
 func sweep(parent string) error {
 	all, err := filepath.Glob(filepath.Join(parent, prefix+"*"))
 	if err != nil {
@@ -81,7 +74,7 @@ func sweep(parent string) error {
 	}
 
 	for _, path := range all {
-		lock, err := take(path, 0)
+		lock, err := take(filepath.Join(path, lockName), 0)
 		if err != nil {
 			continue // The directory is in use, or this process may not read it.
 		}

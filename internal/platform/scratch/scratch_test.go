@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
@@ -99,4 +100,25 @@ func TestNewFailsWithoutTheParentDirectory(t *testing.T) {
 	if _, err := scratch.New(filepath.Join(t.TempDir(), "missing")); err == nil {
 		t.Error("made a folder below one that is not there")
 	}
+}
+
+func TestNewKeepsTheDirectoriesThatOthersAreCreating(t *testing.T) {
+	parent := t.TempDir()
+	var wg sync.WaitGroup
+	for range 8 {
+		wg.Go(func() {
+			for range 300 {
+				f, err := scratch.New(parent)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if !exists(f.Path) {
+					t.Error("a new directory was removed")
+				}
+				_ = f.Close()
+			}
+		})
+	}
+	wg.Wait()
 }
