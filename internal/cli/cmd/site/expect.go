@@ -29,7 +29,7 @@ func (f *expectFlags) register(flags *pflag.FlagSet) {
 	flags.Func("expect-pattern", "like --expect, with a `PATTERN` in RE2 syntax, such as 'In stock|Sold out'",
 		f.addPattern)
 	flags.Func("expect-path",
-		"path `PREFIX` of the pages to which the texts and patterns before it apply; can be repeated (default: every HTML page)",
+		"path `PREFIX` of the pages to which all texts and patterns apply; if repeated, each is for those before it (default: every HTML page)",
 		f.addPath)
 }
 
