@@ -30,7 +30,10 @@ func (g *granter) pickNearby(q picker.Query, c *claim, now time.Time) (*seat, pi
 // country itself, or if the session moves because of a site, which may refuse the whole country.
 func (g *granter) countryToKeep(c *claim, now time.Time) string {
 	s := g.sessions.alive(c.keyName(), now)
-	if s == nil || c.Session.AnyCountry || c.Selector[policy.Country] != "" || s.lease != nil && s.lease.spent {
+	if s == nil || c.Session.AnyCountry || c.Selector[policy.Country] != "" {
+		return ""
+	}
+	if isSpent := s.lease != nil && s.lease.spent; isSpent {
 		return ""
 	}
 	if left := g.roster.seats[s.proxy]; left != nil && left.cooldownFor(c.target, now).Active() {

@@ -30,7 +30,8 @@ func traitsOfURL(url string) urlTraits {
 // mayBeUsedUp reports whether fetching the URL may use it up, because it is probably signed or
 // names a cursor. Repeating an old poll can end the client's current one.
 func (t urlTraits) mayBeUsedUp() bool {
-	return t.hasCredentials || t.signature.isFound || t.isPoll || t.isRandom && t.hasQuery
+	mayNameCursor := t.isRandom && t.hasQuery
+	return t.hasCredentials || t.signature.isFound || t.isPoll || mayNameCursor
 }
 
 // hasCredentialParameter reports whether a parameter of url is named like a credential. It also

@@ -150,7 +150,8 @@ func (s *State) failRound() {
 // rules give up after e.
 func (s *State) outlastsOutage(e *Event) bool {
 	mayWait := s.outage.state == roundFailed && !e.isOverBudget() && e.Now.Before(s.Deadline)
-	return mayWait && (e.Kind == NoExit || e.NeedsProbe || e.failedBeforeProxy() || e.stoppedAtProxy())
+	mayBeOutage := e.Kind == NoExit || e.NeedsProbe || e.failedBeforeProxy() || e.stoppedAtProxy()
+	return mayWait && mayBeOutage
 }
 
 // beginRound pauses the request before a new round of tries during a proxy outage, and forgets the
