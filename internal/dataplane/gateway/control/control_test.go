@@ -102,7 +102,7 @@ func (s scene) play(t *testing.T) (o outcome) {
 
 		served := fleet.Try(t, "", "/known")
 		served.Report(&exits.Outcome{
-			Kind: exits.Inspected, Earlier: &exits.Need{},
+			Kind:    exits.Inspected,
 			Summary: &site.Summary{Grade: site.Served, Large: s.largePage},
 		})
 		served.End(exits.Conclusion{})
@@ -118,7 +118,8 @@ func (s scene) play(t *testing.T) (o outcome) {
 		})
 		synctest.Wait()
 		sender.Stop(fleet.Manager.CutChecks)
-		o.verdict = rejected.RejectedTry().Verdict
+		explanation, _ := rejected.AwaitVerdict(t.Context(), time.Now())
+		o.verdict = explanation.Verdict
 		o.counted = fleet.Usage.Totals().Controls
 	})
 	return o

@@ -149,8 +149,7 @@ func (o *aheadOpener) mayOpen(r *request, now time.Time) bool {
 // open picks the next exit for the order, and connects through it. mayOpen must have allowed that.
 func (o *aheadOpener) open(order *aheadOrder, now time.Time) {
 	m, r := o.m, &order.request
-	c := &candidates{m: m, request: r}
-	c.setNeed(&Need{})
+	c := m.candidatesFor(r)
 	p := o.pick(c.at(now), order.tier)
 	if p == nil {
 		return

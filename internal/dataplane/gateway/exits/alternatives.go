@@ -95,10 +95,10 @@ func (c *candidates) passedExitMayBeAtFault() bool {
 // HasPeer reports whether the tier of t has another available proxy that matches its client.
 func (t *Try) HasPeer() bool { return t.countPeers(func(inventory.Kind) bool { return true }) > 1 }
 
-// HasPeerWithIPv4 reports whether t goes through IPv6, and the tier of t has an exit that is not
-// known to use IPv6.
-func (t *Try) HasPeerWithIPv4() bool {
-	return t.spec.IPv6 && t.countPeers(func(k inventory.Kind) bool { return !k.IPv6 }) > 0
+// MayLackRoute reports whether t is the first try of its request to fail through IPv6, and its tier
+// has an exit that is not known to use IPv6.
+func (t *Try) MayLackRoute() bool {
+	return t.spec.IPv6 && t.countPeers(func(k inventory.Kind) bool { return !k.IPv6 && t.request().misrouted == nil }) > 0
 }
 
 func (t *Try) countPeers(matches func(inventory.Kind) bool) int {

@@ -72,7 +72,7 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 		req.AnyCountry = c.mayLeaveCountry()
 	}
 
-	if t := c.need.Successor; t != nil && c.inSession() {
+	if t := c.request.successor; t != nil && c.inSession() {
 		req.MoveTo = t.spec.Name
 		if t.lease != nil {
 			req.Replaces = t.lease.ID

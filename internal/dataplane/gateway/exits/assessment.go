@@ -35,7 +35,6 @@ type Assessment struct {
 	// Unexplained counts the request's rejections that were judged, with or without a control
 	// request, and whose exits have not been shown to have caused them.
 	Unexplained int
-	Renewal     evidence.Renewal
 
 	// HasDearer says that a higher tier has an exit for the request.
 	HasDearer bool
@@ -56,8 +55,8 @@ type Assessment struct {
 	SessionHasDearerExit bool
 }
 
-func assess(t *Try, need *Need, now time.Time) Assessment {
-	c, known := t.search.candidatesLocked(need, now), t.m.evidence.Assess(&t.subject)
+func assess(t *Try, now time.Time) Assessment {
+	c, known := t.candidates(now), t.m.evidence.Assess(&t.subject)
 	// Individual exits of a rotating vendor often fail. A session finds a better exit sooner by
 	// testing a tunnel through another exit (Need.TunnelTest) than by control requests.
 	isSessionOnID := t.exit.Vendor != nil && t.client.Session != ""
@@ -65,14 +64,20 @@ func assess(t *Try, need *Need, now time.Time) Assessment {
 		SiteHasWorked:  known.Reached && !isSessionOnID,
 		GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
 		Flaky: t.m.evidence.Performance.Group(&t.subject, now).IsFlaky(), Effort: c.effort(t.spec.Namespace),
-		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal, OutsideSession: isOutsideSession(t),
-		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t),
+		OutsideSession: isOutsideSession(t),
+		HasDearer:      c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t),
 		SessionIsNew: isOfNewSession(t, known),
 	}
 	a.JustReached = t.m.evidence.Destinations.WasJustReached(&t.subject, t.request().Page.Address, now)
 	a.Guest = isGuestAmongOthers(t, now)
 	if a.Effort == breadth.Brief {
 		a.HostRejections = t.request().crawled.Rejected
+	}
+
+	for _, rejection := range c.request.rejections {
+		if !rejection.IsExplained() {
+			a.Unexplained++
+		}
 	}
 
 	if a.SessionIsNew {
@@ -89,19 +94,6 @@ func isGuestAmongOthers(t *Try, now time.Time) bool {
 	}
 	return host.Platform().IsLimiting(now) ||
 		t.m.evidence.Breadth.HasOtherWork(t.client.Principal, t.subject.PlatformKey().Site, now)
-}
-
-func countUnexplained(t *Try) (n int) {
-	for _, rejection := range t.earlier.rejections {
-		if !rejection.IsExplained() {
-			n++
-		}
-	}
-
-	if own := t.suspicion; own != nil && !own.rejection.IsExplained() {
-		n++
-	}
-	return n
 }
 
 // isUnexplored reports whether the site has served no exit of the group of t, and further exits are

@@ -15,7 +15,7 @@ import (
 // seconds.
 func (r *request) verdict() (exits.Explanation, exits.Assessment, time.Duration) {
 	began := time.Now()
-	explanation, assessment := r.try.AwaitVerdict(r.g.Context(), &r.need, began.Add(time.Minute))
+	explanation, assessment := r.try.AwaitVerdict(r.g.Context(), began.Add(time.Minute))
 	return explanation, assessment, time.Since(began).Round(time.Second)
 }
 
@@ -243,7 +243,7 @@ func TestSmallHost_CountsItsRejections(t *testing.T) {
 		slow := g.page().gets("a")
 		rejected := g.page().gets("a").ends(exits.Conclusion{Passed: true})
 		g.after(time.Second, func() {
-			slow.try.Report(&exits.Outcome{Kind: exits.Inspected, Earlier: &exits.Need{}, Summary: &page})
+			slow.try.Report(&exits.Outcome{Kind: exits.Inspected, Summary: &page})
 			slow.try.End(exits.Conclusion{})
 		})
 		expect(g, "served", rejected.search.AwaitFirstPage(g.Context()), true)
@@ -277,27 +277,23 @@ func TestFailedConnection_IsPutDownToChance(t *testing.T) {
 		story(t, name, func(g *gateway) {
 			g.set("a")
 			c.before(g)
-			found := g.page().gets("a").reports(exits.Outcome{
-				Kind: exits.Failed, MayBeChance: true, Step: quality.Connecting,
-			}).findings
-			expect(g, "is a setback", found.Setback.Try != nil, c.want)
-			expect(g, "is ordinary", found.Setback.Ordinary, c.want)
+			r := g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed, MayBeChance: true, Step: quality.Connecting})
+			expect(g, "is a setback", r.search.HasSetback(), c.want)
+			expect(g, "is ordinary", r.findings.Ordinary, c.want)
 		})
 	}
 
 	story(t, "until that has happened too often, unless it is the body that breaks off", func(g *gateway) {
 		g.set("a")
 		g.serves("a")
-		last := func(step quality.Step) (setback exits.Setback) {
+		last := func(step quality.Step) (r *request) {
 			for range 10 {
-				setback = g.page().gets("a").reports(exits.Outcome{
-					Kind: exits.Failed, MayBeChance: true, Step: step,
-				}).findings.Setback
+				r = g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed, MayBeChance: true, Step: step})
 			}
-			return setback
+			return r
 		}
-		expect(g, "the tenth failed connection is a setback", last(quality.Connecting).Try != nil, false)
-		expect(g, "the tenth broken body is a setback", last(quality.Receiving).Try != nil, true)
+		expect(g, "the tenth failed connection is a setback", last(quality.Connecting).search.HasSetback(), false)
+		expect(g, "the tenth broken body is a setback", last(quality.Receiving).search.HasSetback(), true)
 	})
 }
 

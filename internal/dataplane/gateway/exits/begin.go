@@ -7,7 +7,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
@@ -35,18 +34,6 @@ type admission struct {
 
 func (a *admission) testsScope() bool { return a.scopeTest != scopes.NoDimension }
 
-// earlierTries is the part of a request's history (its Need) that affects how the response to a try
-// is interpreted.
-type earlierTries struct {
-	rejections []*blocks.RejectedTry
-	// renewal says what the try should find out about the exit IDs of a rotating proxy, such as whether
-	// a new ID avoids the site's limit. It is replaced once the try's own rejection has been judged.
-	renewal evidence.Renewal
-	// forbiddenBelow says that the site has already forbidden the request's URL through a cheaper
-	// tier of proxies.
-	forbiddenBelow bool
-}
-
 // begin starts a try through p. l is the lease under which p is used, or nil.
 func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 	m, r, e := c.m, c.request, c.exitOf(p, l)
@@ -62,16 +49,12 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 	t.subject.Bound = r.Page.OwnExit
 	t.subject.Site = m.view.SiteOf(t.spec.Namespace, r.Host)
 	t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.classes)
-	t.earlier = earlierTries{rejections: c.need.Rejections, forbiddenBelow: c.need.Tiers.Extra.Has(p.Tier)}
-	t.earlier.renewal = evidence.Renewal{
-		Escapes:     c.escapes,
-		RejectedNew: c.need.RejectedNew != nil && c.need.RejectedNew.exit.Proxy == p,
-	}
+	t.forbiddenBelow = c.need.Tiers.Extra.Has(p.Tier)
 
 	if c.inspected() {
 		c.beginInspection(t)
 	}
-	if p.Tier > 0 && l == nil && !t.earlier.forbiddenBelow && c.client.Pin == "" {
+	if p.Tier > 0 && l == nil && !t.forbiddenBelow && c.client.Pin == "" {
 		t.demand = m.demand.begin(t, m.Shared())
 	}
 	t.hostListCheck.applies = m.HostsOf(t.client) != nil
@@ -166,7 +149,7 @@ func (c *chooser) exitOf(p *inventory.Proxy, l *inventory.Lease) inventory.Exit 
 	order := inventory.Order{Proxy: p, Principal: c.client.Principal, Host: c.request.Host}
 	if c.inspected() && c.client.Pin == "" {
 		order.Reuse = inventory.ReuseKeyOf(c.client, p, c.siteKey(p.Spec.Namespace).Site)
-		if idle := c.reusable(order.Reuse); idle != nil && !c.escapes {
+		if idle := c.reusable(order.Reuse); idle != nil && !c.request.escapes {
 			return inventory.Exit{Proxy: p, Vendor: idle}
 		}
 	}
@@ -192,7 +175,7 @@ func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
 		// After a rejection, it also skips an ID that keeps failing, or that has not worked at the
 		// site although other exits have.
 		standing := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
-		isRisky := standing.Unreliable && len(c.need.Rejections) > 0
+		isRisky := standing.Unreliable && len(c.request.rejections) > 0
 		if standing.Access != blocks.AwaitsTest && !isRisky {
 			return idle
 		}

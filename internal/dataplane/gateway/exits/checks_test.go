@@ -167,7 +167,7 @@ func TestExit_ThatKeepsLosingToSecondTriesIsChecked(t *testing.T) {
 func TestVerdict_OnARefusalThroughANewGroupWaitsForTheOtherTries(t *testing.T) {
 	serveSoon := func(g *gateway, r *request) {
 		g.after(3*time.Second, func() {
-			r.try.Report(&exits.Outcome{Kind: exits.Inspected, Earlier: &exits.Need{}, Summary: &page})
+			r.try.Report(&exits.Outcome{Kind: exits.Inspected, Summary: &page})
 			r.try.End(exits.Conclusion{})
 		})
 	}
@@ -255,7 +255,7 @@ func TestVerdict(t *testing.T) {
 	story(t, "is given up at the deadline", func(g *gateway) {
 		g.set("a")
 		r := g.suspects("a")
-		explanation, _ := r.try.AwaitVerdict(g.Context(), &r.need, time.Now().Add(time.Second))
+		explanation, _ := r.try.AwaitVerdict(g.Context(), time.Now().Add(time.Second))
 		expect(g, "the verdict", explanation.Verdict, blocks.Undecided)
 		expect(g, "its rule", explanation.Rule, "WhileWaiting/wait-is-over")
 	})
@@ -400,7 +400,6 @@ func (g *gateway) makeFlaky(name string) {
 		r := g.page().gets(name).reports(exits.Outcome{
 			Kind: exits.Failed, MayBeChance: true,
 		}).ends(exits.Conclusion{Blame: exits.BlameChance})
-		r.need.Doubts.Setbacks = []exits.Setback{r.findings.Setback}
 		r.gets(name).isServed()
 	}
 }

@@ -45,11 +45,7 @@ type chooser struct {
 	// deadline is until when the request may wait.
 	deadline time.Time
 	// asked says that the request has asked the operator for a lease.
-	asked bool
-	// escapes says that the try must take a new exit ID of a rotating proxy, to see whether that
-	// avoids the site's limit. It starts as Need.Escapes, and is cleared once the request is queued
-	// at a rate-limited site.
-	escapes   bool
+	asked     bool
 	following affinityResult
 	// favorite is the exit that the last choice has preferred (favoriteIn), or zero.
 	favorite inventory.Exit
@@ -57,7 +53,6 @@ type chooser struct {
 
 func (c *chooser) prepare(need *Need) {
 	c.setNeed(need)
-	c.escapes = need.Escapes
 	c.following = affinityResult{}
 }
 

@@ -1,5 +1,5 @@
-// Package exits decides which exit a request leaves through. It knows no HTTP, and keeps no history
-// of a request: package retry does that, and passes it in as a Need (need.go).
+// Package exits decides which exit a request leaves through. It knows no HTTP. Package retry
+// decides whether a request is tried again, and what that try needs (need.go).
 //
 // A Manager (manager.go) has the only mutex. It guards the exits of package inventory and the
 // knowledge of package evidence together, because a choice reads both. The Manager applies updates

@@ -1,43 +1,108 @@
 package exits
 
 import (
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
+
+// maxSetbacks bounds the setbacks that one request remembers.
+const maxSetbacks = 16
+
+// history is what the earlier tries of a request may show about their exits. It is guarded by the
+// Manager's mutex.
+type history struct {
+	// suspects has the tries that could not reach the site, or have shown a bad certificate. They count
+	// against their proxies once a later try shows that the site works.
+	suspects []*Try
+	setbacks []setback
+	// rejections has the rejections that were judged. They show something about the site once the
+	// request has succeeded.
+	rejections []*blocks.RejectedTry
+	// misrouted is the last try whose address family may have kept it from the site.
+	misrouted *Try
+	// leaving is the last failed try of the session.
+	leaving *Try
+	// successor has opened a test tunnel after leaving has failed. The session moves to its proxy.
+	successor *Try
+	// escapes asks for a new exit ID of a rotating proxy (evidence.Renewal).
+	escapes bool
+	// rejectedNew is the proxy of the last new exit ID whose first request was rejected.
+	rejectedNew *inventory.Proxy
+	// limitedBy is the ID of the last proxy whose vendor has applied its own limit to the request.
+	limitedBy string
+	// limitedUntil is when the request may use that proxy again.
+	limitedUntil time.Time
+}
+
+// setback is a try that has failed or was overtaken. Further tries prefer other proxies.
+type setback struct {
+	try  *Try
+	step quality.Step
+	// isOrdinary says that the failure is within the usual failure rate of the proxy's group.
+	isOrdinary bool
+}
+
+func (h *history) addSetback(s setback) {
+	isKnown := slices.ContainsFunc(h.setbacks, func(other setback) bool { return other.try == s.try })
+	if !isKnown && len(h.setbacks) < maxSetbacks {
+		h.setbacks = append(h.setbacks, s)
+	}
+}
+
+// addFailure remembers t, which has got no usable response.
+func (h *history) addFailure(t *Try) {
+	if t.session != nil {
+		h.leaving = t
+	}
+	if t.blame == BlameRoute || t.blame == BlameUnclear && t.spec.IPv6 { // many sites have no IPv6 address
+		h.misrouted = t
+	}
+
+	if t.blame.IsInDoubt() {
+		h.suspects = append(h.suspects, t)
+	} else if t.blame == BlameChance {
+		h.addSetback(setback{try: t, step: quality.Connecting})
+	}
+}
+
+// Excuse holds nothing against the proxies that have not reached the site so far.
+func (s *Search) Excuse() {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.request.suspects = nil
+}
 
 // settleSuspects counts the earlier failures of the request against their proxies. It is called
 // after a response from the site, which shows that the site has not caused those failures.
 func (r *recorder) settleSuspects() {
-	t, doubts := r.t, &r.outcome.Earlier.Doubts
-	for _, suspect := range doubts.Suspects {
-		sameProxy := suspect.exit.Proxy == t.exit.Proxy
-		if sameProxy && suspect.Effort != breadth.Full {
-			// The same proxy has now succeeded, so the failure does not count against it. If the
-			// request had got the full effort (breadth.Full), the transport would have repeated the
-			// failed connection itself.
-			continue
-		}
-
-		suspect.countAsFailed()
-		if !sameProxy {
+	t, req := r.t, r.t.request()
+	for _, suspect := range req.suspects {
+		switch sameProxy := suspect.exit.Proxy == t.exit.Proxy; {
+		case suspect.blame == BlameCertificate:
+			// The certificate counts as forged only if both tries have used the same trust settings,
+			// because another Site or CA may accept it. A rotating vendor is not blamed, because its
+			// bad exit has already been dropped.
+			if suspect.trust() == t.trust() && suspect.exit.Vendor == nil && !sameProxy {
+				suspect.countAsFailed()
+				r.m.evidence.Performance.Forged(&suspect.subject, r.now)
+			}
+		case !sameProxy:
+			suspect.countAsFailed()
 			r.m.evidence.Health.Strike(&suspect.subject, r.now)
+		case suspect.Effort == breadth.Full:
+			// With less effort, the transport has not repeated the failed connection itself, so the
+			// proxy's success excuses it.
+			suspect.countAsFailed()
 		}
 	}
-
-	for _, forged := range doubts.Untrusted {
-		// The certificate counts as forged only if both tries have used the same trust settings,
-		// because another Site or CA may accept it. A rotating vendor is not blamed, because its
-		// bad exit has already been dropped.
-		if forged.trust() == t.trust() && forged.exit.Vendor == nil && forged.exit.Proxy != t.exit.Proxy {
-			forged.countAsFailed()
-			r.m.evidence.Performance.Forged(&forged.subject, r.now)
-		}
-	}
-	r.found.SuspectsSettled = true
+	req.suspects = nil
 }
 
 // settleSetbacks counts the earlier failed or overtaken tries of the request against their proxies.
@@ -45,26 +110,26 @@ func (r *recorder) settleSuspects() {
 // response to a last resort (Need.LastResort) shows nothing, because its body may break off like
 // the earlier bodies.
 func (r *recorder) settleSetbacks() {
-	need, performance := r.outcome.Earlier, &r.m.evidence.Performance
-	if need.LastResort {
+	req, performance := r.t.request(), &r.m.evidence.Performance
+	if r.t.need().LastResort {
 		return
 	}
 
-	for _, s := range need.Doubts.Setbacks {
-		if s.Ordinary {
-			performance.Group(&s.Try.subject, r.now).AddFailure(s.Step)
+	for _, s := range req.setbacks {
+		if s.isOrdinary {
+			performance.Group(&s.try.subject, r.now).AddFailure(s.step)
 		}
-		s.Try.countAsFailed()
-		performance.Blame(&s.Try.subject, r.now)
+		s.try.countAsFailed()
+		performance.Blame(&s.try.subject, r.now)
 	}
-	r.found.SetbacksSettled = true
+	req.setbacks = nil
 }
 
 // settleUnproven is called after a normal response. Other exits may have rejected the same request
 // earlier, when no control request could test them. settleUnproven suspects those exits again,
 // because the URL is now known to work.
 func (r *recorder) settleUnproven() {
-	for _, earlier := range r.outcome.Earlier.Exclusions.Unproven {
+	for _, earlier := range r.t.need().Exclusions.Unproven {
 		if r.clearsURL(earlier) && isStillInUse(earlier, r.now) {
 			again := blocks.ServedElsewhere{RejectedTry: earlier.suspicion.rejection, Control: r.controlFor(earlier)}
 			r.found.Checks = append(r.found.Checks, r.m.record(earlier, again, r.now)...)

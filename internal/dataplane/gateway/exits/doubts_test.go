@@ -28,9 +28,7 @@ func TestFailedTry_CountsAgainstItsProxyOnceTheSiteResponds(t *testing.T) {
 			}
 
 			failed := g.page(via("a")).gets("a").fails(exits.BlameUnclear).try
-			g.page(via(c.next)).needs(func(n *exits.Need) {
-				n.Doubts.Suspects = []*exits.Try{failed}
-			}).gets(c.next).isServed()
+			g.page(via(c.next)).after(failed).gets(c.next).isServed()
 			expect(g, "blamed", failed.Blamed(), c.blamed)
 		})
 	}
@@ -51,9 +49,7 @@ func TestBadCertificate_IsTakenForAForgery(t *testing.T) {
 			g.set("a", c.first)
 			g.set("b", c.second)
 			failed := g.page(via("a")).gets("a").fails(exits.BlameCertificate).try
-			g.page(via(c.next)).needs(func(n *exits.Need) {
-				n.Doubts.Untrusted = []*exits.Try{failed}
-			}).gets(c.next).isServed()
+			g.page(via(c.next)).after(failed).gets(c.next).isServed()
 			expect(g, "blamed", failed.Blamed(), c.forged)
 		})
 	}

@@ -86,16 +86,12 @@ func (t *Try) described() blocks.Request {
 	if t.m.evidence.Sites.Scopes(t.subject.SiteKey()).MayBeSection(r.classes.Path) {
 		origin.Class = r.classes.Path
 	}
-	var rates blocks.LearnedRates
-	if t.search != nil {
-		rates = t.search.turns.rates
-	}
 
 	return blocks.Request{
 		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path,
 		Use: page.Use, OwnExit: page.OwnExit, ID: r.id + page.Range, Login: page.Login, Link: page.Link,
 		BestEffort: page.BestEffort, KeepsExit: r.keepsExit(), IsHead: page.IsHead,
-		Earlier: t.earlier.rejections, Rates: rates,
+		Earlier: r.rejections, Rates: t.search.turns.rates,
 	}
 }
 
@@ -108,7 +104,7 @@ func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 		Response: scopes.Response{
 			Request:     r.inClass(t.exit, t.sent),
 			URL:         r.Page.Path,
-			WasRejected: len(t.earlier.rejections) > 0,
+			WasRejected: len(r.rejections) > 0,
 		},
 		Summary: s, Tests: t.admission.scopeTest,
 	}

@@ -90,6 +90,13 @@ type candidates struct {
 	ownLoad int
 }
 
+// noNeed is the Need of a request that has not asked for an exit yet. Nothing changes it.
+var noNeed Need
+
+func (m *Manager) candidatesFor(r *request) candidates {
+	return candidates{m: m, request: r, need: &noNeed, client: r.Client}
+}
+
 func (c *candidates) setNeed(need *Need) {
 	c.need = need
 	c.client = c.request.Client

@@ -73,7 +73,8 @@ func obstacleFor(t *testing.T, use obstacle, change func(*eligibility)) obstacle
 	change(&e)
 	m.Apply(&e.update, false)
 	search.Begin(m, e.query)
-	return search.candidatesLocked(&e.need, time.Now()).eligible(anyExitOf(m.view.Proxy("ns/a")), use)
+	search.chooser.setNeed(&e.need)
+	return search.chooser.at(time.Now()).eligible(anyExitOf(m.view.Proxy("ns/a")), use)
 }
 
 func TestEligible_NamesWhatKeepsARequestFromAnExit(t *testing.T) {
@@ -114,7 +115,7 @@ func TestEligible_NamesWhatKeepsARequestFromAnExit(t *testing.T) {
 			func(e *eligibility) { e.query.Barred = []string{"ns"} }, [3]obstacle{wrongTier, wrongTier},
 		},
 		"a proxy that has failed": {
-			func(e *eligibility) { e.failedUntil(NeverLapses); e.serves("a") },
+			func(e *eligibility) { e.failedUntil(Readmission); e.serves("a") },
 			[3]obstacle{failed, failed, failed},
 		},
 		"at a site that still fails": {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
 // Conclusion is what package retry has concluded from a try. The zero value does not blame the
@@ -62,6 +63,11 @@ const (
 // Certain reports whether the failure is known not to be the site's.
 func (b Blame) Certain() bool { return b >= BlameProxy }
 
+// IsInDoubt reports whether only a try through another proxy can show whose the failure is.
+func (b Blame) IsInDoubt() bool {
+	return b == BlameUnclear || b == BlameSuspected || b == BlameCertificate
+}
+
 // End gives the exit back, after the response has been closed. It returns the checks that the try
 // calls for, each of which tests an exit. Their control requests begin only now, so that they do
 // not exceed the proxy's cap.
@@ -76,6 +82,8 @@ func (t *Try) End(c Conclusion) (checks []*Check) {
 	if c.Suspect != nil {
 		t.suspicion = &suspicion{t: t, began: now}
 		checks = t.suspicion.judge(*c.Suspect, now)
+	} else if t.blame = c.Blame; t.blame != BlameNobody {
+		t.request().addFailure(t)
 	}
 
 	if c.Passed && !t.request().isRobots() {
@@ -127,14 +135,14 @@ func (b Blame) holdAgainstID(t *Try, now time.Time) {
 	}
 }
 
-// Supersede records that another request now asks for the rest of the response body of t. It
-// reports whether t is still under way.
-func (t *Try) Supersede() (isOpen bool) {
-	m := t.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// Continue records that the request asks for the rest of the response body of t. It reports whether t
+// is still under way.
+func (s *Search) Continue(t *Try) (isOpen bool) {
+	c := s.lock()
+	defer s.unlock()
+	s.request.addSetback(setback{try: t, step: quality.Receiving})
 	if !t.request().keepsExit() {
-		m.inventory.Vendor.Renew(t.exit.Vendor, m.o.Clock.Now())
+		s.m.inventory.Vendor.Renew(t.exit.Vendor, c.now)
 	}
 	return t.isOpen()
 }

@@ -20,10 +20,10 @@ func (c *chooser) favoriteIn(tier policy.Tier, suits proxyTest) inventory.Exit {
 	}
 
 	// A session moves to the exit that has passed its tunnel test.
-	if !c.need.TunnelTest || c.need.Leaving == nil || c.mayLeaveCountry() {
+	if !c.need.TunnelTest || c.request.leaving == nil || c.mayLeaveCountry() {
 		return inventory.Exit{}
 	}
-	country := countryOf(c.need.Leaving.exit.Proxy)
+	country := countryOf(c.request.leaving.exit.Proxy)
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(tier)) {
 		if country != "" && countryOf(p) == country && isUsable(p) {
 			p.GiveWay()

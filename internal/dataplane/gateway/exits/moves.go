@@ -32,7 +32,7 @@ func (c *candidates) reasonToLeave(e inventory.Exit) gatewayapi.MoveCause {
 		return gatewayapi.MovedBudget
 	case id != nil && id.WasGivenUp():
 		return gatewayapi.MovedRejected
-	case c.need.Leaving != nil && c.need.Leaving.exit == e && !c.isEligible(e, failed):
+	case c.request.leaving != nil && c.request.leaving.exit == e && !c.isEligible(e, failed):
 		return gatewayapi.MovedBroken
 	case !c.isEligible(e, failed|wrongTier) && c.need.Responded:
 		return gatewayapi.MovedRejected

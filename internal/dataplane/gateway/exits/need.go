@@ -2,13 +2,10 @@ package exits
 
 import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// Need tells the search for an exit what follows from the earlier tries of a request, such as the
-// exits to exclude and whether to wait. Package retry keeps that history, and this package only
-// reads it. The zero value is the Need of a first try that does not wait.
+// Need is what package retry asks of the exit for a request's next try, such as the exits to exclude
+// and whether to wait. The zero value is the Need of a first try that does not wait.
 type Need struct {
 	Wait Wait
 	// TunnelTest asks for a tunnel through a proxy other than the session's, to see whether the
@@ -20,32 +17,11 @@ type Need struct {
 	// LastResort lets the try use an exit even if that exit is paused or blocked for the site.
 	// Nothing is concluded if such a try is blocked.
 	LastResort bool
+	// Returns asks that the next try use Query.LastExit, if that exit still works.
+	Returns bool
 
 	Tiers      Tiers
 	Exclusions Exclusions
-	Doubts     Doubts
-	// Rejections has the earlier rejected tries of the request. They show something about the site
-	// once the request has succeeded.
-	Rejections []*blocks.RejectedTry
-
-	// Misrouted is the last try whose address family may have kept it from the site, or nil.
-	Misrouted *Try
-	// Leaving is the last failed try of the session, or nil.
-	Leaving *Try
-	// Successor is the try that has opened a test tunnel to the site through another proxy after
-	// the session's own proxy failed (see Leaving), or nil. The session moves to that proxy.
-	Successor *Try
-	// Returns asks that the next try use Query.LastExit, if that exit still works.
-	Returns bool
-	// Escapes asks for a new exit ID of a rotating proxy, to see whether that avoids a limit. See
-	// evidence.Renewal.
-	Escapes bool
-	// RejectedNew is the last try that the site has rejected although it was the first request
-	// through a new exit ID of a rotating proxy, or nil.
-	RejectedNew *Try
-	// Limit is the last rate limit of a proxy vendor that the request has met. It delays the next
-	// try through that vendor.
-	Limit EarlierLimit
 }
 
 // Wait says whether a request waits for an exit. Each value allows more waiting than the values
@@ -96,9 +72,6 @@ type Exclusions struct {
 type Failure struct {
 	Try   *Try
 	Until Lapse
-	// Final says that the proxy will never take the request, so it stays excluded when the other
-	// failed proxies get another try.
-	Final bool
 }
 
 // Lapse says when a failed proxy stops being excluded for a request (see Failure). That can happen
@@ -107,7 +80,10 @@ type Lapse uint8
 
 // The conditions under which a Failure stops counting.
 const (
-	NeverLapses Lapse = iota
+	// Readmission ends the exclusion only when package retry gives the failed proxies another try.
+	Readmission Lapse = iota
+	// RequestEnds is for a proxy that will never take the request.
+	RequestEnds
 	// SiteWorks ends the exclusion once the site works. It is for a proxy that could not reach a
 	// site which had never worked, and was probably down.
 	SiteWorks
@@ -116,22 +92,3 @@ const (
 	// that moves to a higher tier pays for all of its pages.
 	ExitIsServed
 )
-
-// Doubts has the failed tries that count against their proxies once a later try shows that the site
-// works.
-type Doubts struct {
-	// Suspects has the tries that could not reach the site.
-	Suspects []*Try
-	// Untrusted has the tries that have shown a bad certificate.
-	Untrusted []*Try
-	Setbacks  []Setback
-}
-
-// Setback is a try that has failed or was overtaken by a second try of the same request. Further
-// tries prefer other proxies.
-type Setback struct {
-	Try  *Try
-	Step quality.Step
-	// Ordinary says that the failure is within the usual failure rate of the proxy's group.
-	Ordinary bool
-}

@@ -11,9 +11,6 @@ import (
 // Outcome is how a try has gone.
 type Outcome struct {
 	Kind OutcomeKind
-	// Earlier is the request's Need, including the tries that have run beside this try. It is nil
-	// for the kinds Lost and BrokeOff.
-	Earlier *Need
 	// FromSite says that the response is certainly the site's, so that the earlier failures of the
 	// request were not the site's.
 	FromSite bool
@@ -73,14 +70,8 @@ const (
 type Findings struct {
 	// Assessment is set if a decision depends on it, which is after a failure or a rejection.
 	Assessment
-	// Setback describes the try if further tries should prefer other proxies because it has failed
-	// or was overtaken. Otherwise Setback.Try is nil.
-	Setback Setback
-	// SuspectsSettled says that the Suspects and the Untrusted tries of Need.Doubts have been
-	// judged, and counted against their proxies where those were to blame.
-	SuspectsSettled bool
-	// SetbacksSettled says that the Setbacks of Need.Doubts have been counted against their proxies.
-	SetbacksSettled bool
+	// Ordinary says that the failure is within the usual failure rate of the proxy's group.
+	Ordinary bool
 	// ServesOthers says that sites have recently responded through the proxy's group. It is set
 	// only for a try whose host may be down (Outcome.MayBeDeadLink).
 	ServesOthers bool

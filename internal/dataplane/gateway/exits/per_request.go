@@ -55,8 +55,7 @@ func (m *Manager) HasOnlyPaidExits(client *Client, host string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	c := &candidates{m: m, request: &request{Query: Query{Client: client, Host: host, PerRequest: Uncountable}}}
-	c.setNeed(&Need{})
+	c := new(m.candidatesFor(&request{Client: client, Host: host, PerRequest: Uncountable}))
 	if !matchesPerRequest(c.at(m.o.Clock.Now())) {
 		return false
 	}

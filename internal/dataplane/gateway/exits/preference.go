@@ -24,11 +24,11 @@ func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
 // exits would shorten the queue, a first try may also take, ahead of time, an exit that is
 // otherwise used only if no other can be (blocks.Availability.Rests).
 func (c *candidates) isRiskyFor(use searchUse, standing blocks.Availability) bool {
-	if use == forQueueThatLacksExits && standing.HasRested && len(c.need.Rejections) == 0 {
+	if use == forQueueThatLacksExits && standing.HasRested && len(c.request.rejections) == 0 {
 		standing.Rests = false
 	}
 
-	isWorthATry := use != forTry && standing.Untried && len(c.need.Rejections) < site.DefaultMaxTries-1
+	isWorthATry := use != forTry && standing.Untried && len(c.request.rejections) < site.DefaultMaxTries-1
 	return c.isRisky(standing) && !isWorthATry || c.mayGetWrongPage(standing.WrongPages, use)
 }
 
@@ -41,13 +41,13 @@ func (c *candidates) isDistrusted(p *inventory.Proxy) bool {
 	case slices.ContainsFunc(c.beside, func(t *Try) bool { return t.exit.Proxy == p }):
 		return true
 	}
-	return slices.ContainsFunc(c.need.Doubts.Setbacks, func(s Setback) bool { return s.Try.exit.Proxy == p })
+	return slices.ContainsFunc(c.request.setbacks, func(s setback) bool { return s.try.exit.Proxy == p })
 }
 
 // isRisky reports whether the site will probably reject an exit. A request that has already been
 // rejected must not be used to test an unreliable exit.
 func (c *candidates) isRisky(standing blocks.Availability) bool {
-	return standing.Rests || len(c.need.Rejections) > 0 && (standing.Unreliable || standing.OnlyRejected)
+	return standing.Rests || len(c.request.rejections) > 0 && (standing.Unreliable || standing.OnlyRejected)
 }
 
 // isAvoided reports whether p has recently failed, for the host of the request or for all hosts.

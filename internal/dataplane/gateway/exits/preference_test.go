@@ -38,7 +38,7 @@ func TestSmallHost_ReusesTheProxyThatIsConnectedToIt(t *testing.T) {
 		g.crawlsBroadly("a")
 		slow := g.page(via("a")).gets("a")
 		g.serves("a")
-		g.page().needs(func(n *exits.Need) { n.Doubts.Setbacks = []exits.Setback{{Try: slow.try}} }).gets("b")
+		g.page().continues(slow.try).gets("b")
 	})
 }
 
@@ -93,7 +93,7 @@ func TestRetry_AvoidsAnExitThatTheSiteHasNeverServed(t *testing.T) {
 		g.pass(controlTime)
 		g.load("proven", 2)
 		g.page().gets("new")
-		g.page().needs(func(n *exits.Need) { n.Rejections = rejected.need.Rejections }).gets("proven")
+		g.page().after(rejected.try).gets("proven")
 	})
 
 	story(t, "if that has been rejected, while the site has served no exit yet", func(g *gateway) {
@@ -104,6 +104,16 @@ func TestRetry_AvoidsAnExitThatTheSiteHasNeverServed(t *testing.T) {
 }
 
 func TestRetry_TakesTheOtherAddressFamily(t *testing.T) {
+	for blame, want := range map[exits.Blame]string{exits.BlameRoute: "v4", exits.BlameProxy: "other"} {
+		story(t, "only if the route may be the cause", func(g *gateway) {
+			g.set("first other", withIPv6)
+			g.set("v4")
+			g.load("v4", 2)
+			g.load("other", 1)
+			g.tunnel().gets("first").fails(blame).gets(want)
+		})
+	}
+
 	for name, c := range map[string]struct {
 		meanwhile func(*gateway)
 		want      string
@@ -120,7 +130,6 @@ func TestRetry_TakesTheOtherAddressFamily(t *testing.T) {
 			g.load("v4", 2)
 			g.load("other", 1)
 			r := g.tunnel().gets("first").fails(exits.BlameUnclear)
-			r.need.Misrouted = r.try
 			c.meanwhile(g)
 			r.gets(c.want)
 		})
@@ -143,7 +152,7 @@ func TestPeers_AreTheAvailableProxiesOfTheSameTier(t *testing.T) {
 			try := g.tunnel().gets("a").try
 			g.set("b", c.other)
 			expect(g, "HasPeer", try.HasPeer(), c.hasPeer)
-			expect(g, "HasPeerWithIPv4", try.HasPeerWithIPv4(), c.withIPv4)
+			expect(g, "MayLackRoute", try.MayLackRoute(), c.withIPv4)
 		})
 	}
 }
@@ -187,7 +196,7 @@ func TestVendorID_IsReusedForTheNextPage(t *testing.T) {
 		}, false},
 		"not by a request that tests whether a limit is per address": {func(g *gateway, first *request) *request {
 			first.isServed()
-			return g.page().needs(func(n *exits.Need) { n.Escapes = true })
+			return g.page().escapes()
 		}, false},
 		"not after it has been overtaken": {func(g *gateway, first *request) *request {
 			first.reports(exits.Outcome{Kind: exits.Lost}).ends(exits.Conclusion{})

@@ -94,10 +94,10 @@ type Page struct {
 
 func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
 
-// request is a Query together with the values that are derived from it. None of these values
-// affects the choice of a later try.
+// request is a Query with its history, and with the values that are derived from it.
 type request struct {
 	Query
+	history
 	// classes says which section of the site the request is for, and whose request it is, because a
 	// site can limit each of these separately (package scopes). It is zero unless the gateway
 	// inspects the request.

@@ -43,11 +43,11 @@ func (m *Manager) dequeueControl(t *Try) {
 // of its tier, because the control request for t is queued behind a rate limit or is late. After a
 // few rejections the request waits for the verdict instead, because a forbidden URL would use up
 // the rate of one exit after another.
-func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
+func isBetterOffElsewhere(t *Try, now time.Time) bool {
 	since, isQueued := t.m.queuedControls[t.exitAtSite()]
 	isLate := now.Sub(t.suspicion.began) >= lateVerdict
 	switch {
-	case t.request().keepsExit(), len(t.earlier.rejections) >= site.DefaultMaxTries-1:
+	case t.request().keepsExit(), len(t.request().rejections) >= site.DefaultMaxTries:
 		return false
 	case isLate:
 	case !isQueued, now.Sub(since) < longInQueue:
@@ -57,7 +57,7 @@ func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
 		return false
 	}
 
-	c := t.search.candidatesLocked(need, now)
+	c := t.candidates(now)
 	for p := range t.m.view.ClassOf(c.client).Members(policy.Only(t.spec.Tier)) {
 		isIdle := p.Load() == 0
 		if p != t.exit.Proxy && (isIdle || isLate) && c.isEligible(anyExitOf(p), forUseWithoutLease) {

@@ -233,7 +233,7 @@ func TestRatePerExit_PacesEachExitSeparately(t *testing.T) {
 		slow := g.page(via("b")).gets("b")
 		g.setSite(ratePerExit(3))
 		g.serves("a")
-		g.page().needs(func(n *exits.Need) { n.Doubts.Setbacks = []exits.Setback{{Try: slow.try}} }).getsAfter("a",
+		g.page().continues(slow.try).getsAfter("a",
 			3*time.Second)
 	})
 
@@ -242,10 +242,8 @@ func TestRatePerExit_PacesEachExitSeparately(t *testing.T) {
 		g.setSite(ratePerExit(3))
 		g.serves("a")
 		r := g.page(via("c")).gets("c").isRejected(retryAfter(time.Hour))
-		one := r.need.Rejections[0]
-		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{one, one, one} }).getsAfter("a",
-			3*time.Second)
-		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{one} }).gets("b")
+		g.page().after(r.try, r.try, r.try).getsAfter("a", 3*time.Second)
+		g.page().after(r.try).gets("b")
 	})
 
 	story(t, "keeps a retry from an exit that has only been rejected", func(g *gateway) {
@@ -255,9 +253,7 @@ func TestRatePerExit_PacesEachExitSeparately(t *testing.T) {
 		rejected.receives(overloaded).ends(exits.Conclusion{Suspect: &blocks.Rejection{Sign: overloaded.Sign, Guesses: 1}})
 		g.pass(time.Minute)
 		g.serves("a")
-		g.page().needs(func(n *exits.Need) {
-			n.Rejections = []*blocks.RejectedTry{rejected.try.RejectedTry()}
-		}).getsAfter("a", 3*time.Second)
+		g.page().after(rejected.try).getsAfter("a", 3*time.Second)
 	})
 }
 

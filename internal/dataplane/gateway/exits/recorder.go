@@ -43,7 +43,7 @@ func (r *recorder) record() {
 		}
 	}
 
-	if r.outcome.MayBeDeadLink && !r.found.Setback.Ordinary {
+	if r.outcome.MayBeDeadLink && !r.found.Ordinary {
 		r.recordUnreached()
 	}
 }
@@ -64,8 +64,9 @@ func (r *recorder) recordUnreached() {
 func (r *recorder) recordTunnel() {
 	r.settleSetbacks()
 	r.m.evidence.Performance.Opened(&r.t.subject, r.outcome.Timing, r.now)
-	if need := r.outcome.Earlier; need.TunnelTest {
-		r.m.inventory.Vendor.GiveUpAsBroken(need.Leaving.exit.Vendor)
+	if req := r.t.request(); r.t.need().TunnelTest {
+		req.successor = r.t
+		r.m.inventory.Vendor.GiveUpAsBroken(req.leaving.exit.Vendor)
 		return
 	}
 
@@ -77,7 +78,7 @@ func (r *recorder) recordTunnel() {
 func (r *recorder) recordResponse() {
 	o := &r.outcome
 	if o.MayBeChance && r.recordSetback() {
-		r.found.Assessment = assess(r.t, o.Earlier, r.now)
+		r.found.Assessment = assess(r.t, r.now)
 		return
 	}
 
@@ -99,7 +100,7 @@ func (r *recorder) recordResponse() {
 	default:
 		keepDistantEnd(r.t, o.Summary.RetryAfter, r.now)
 		r.t.corroborated = r.m.evidence.PlatformRejected(&r.t.subject, r.platformResponse(), r.now)
-		r.found.Assessment = assess(r.t, o.Earlier, r.now)
+		r.found.Assessment = assess(r.t, r.now)
 		if newRotationCheck(r.t, o.Summary.Sign, r.now) != nil {
 			r.found.Pool = transport.RejectedPool
 		}
@@ -146,7 +147,7 @@ func (r *recorder) recordSpeed() {
 		Timing:   r.outcome.Timing,
 		Summary:  s,
 		Verified: req.Page.ServerName != "",
-		Renewal:  t.earlier.renewal,
+		Renewal:  evidence.Renewal{Escapes: req.escapes, RejectedNew: req.rejectedNew == t.exit.Proxy},
 	}
 	r.m.carryOut(t, r.m.evidence.Performance.Responded(&t.subject, &response, r.now), r.now)
 }
@@ -164,7 +165,7 @@ func (r *recorder) recordServed() {
 
 	noteServed(t, s)
 	m.recordClass(t, s, r.now)
-	mayBeTied := r.outcome.Earlier.Returns && t.Ref() == req.LastExit
+	mayBeTied := t.need().Returns && t.Ref() == req.LastExit
 	served := blocks.Served{
 		Request:   t.described(),
 		Grade:     s.Grade,
@@ -190,7 +191,7 @@ func (r *recorder) recordServed() {
 
 func (r *recorder) recordFailure() {
 	recordVendorsLimit(r.t, &r.outcome, r.now)
-	r.found.Assessment = assess(r.t, r.outcome.Earlier, r.now)
+	r.found.Assessment = assess(r.t, r.now)
 	if r.outcome.MayBeChance {
 		r.recordSetback()
 	}
@@ -217,7 +218,7 @@ func (r *recorder) recordSetback() (ordinary bool) {
 	t, o, performance := r.t, &r.outcome, &r.m.evidence.Performance
 	switch known := t.known(); {
 	case o.Step == quality.Receiving:
-	case !known.Overview().Reached && !t.search.candidatesLocked(o.Earlier, r.now).hasDearer(t.spec.Tier):
+	case !known.Overview().Reached && !t.candidates(r.now).hasDearer(t.spec.Tier):
 		// Most hosts that have never responded are dead. They are worth further tries only if those
 		// tries can save money.
 		return false
@@ -227,11 +228,11 @@ func (r *recorder) recordSetback() (ordinary bool) {
 		return false
 	}
 
-	ordinary = performance.Failed(&t.subject, o.Step, r.now)
-	if ordinary || o.Step == quality.Receiving { // package blocks judges failures before the response body
-		r.found.Setback = Setback{Try: t, Step: o.Step, Ordinary: ordinary}
+	r.found.Ordinary = performance.Failed(&t.subject, o.Step, r.now)
+	if r.found.Ordinary || o.Step == quality.Receiving { // package blocks judges failures before the response body
+		t.request().addSetback(setback{t, o.Step, r.found.Ordinary})
 	}
-	return ordinary
+	return r.found.Ordinary
 }
 
 // recordLoss records a try that has lost to another try of its request, which is no evidence about
@@ -239,9 +240,9 @@ func (r *recorder) recordSetback() (ordinary bool) {
 // exit that loses unusually often is tested with a control request.
 func (r *recorder) recordLoss() {
 	m, t, req := r.m, r.t, r.t.request()
-	lost := Setback{Try: t, Step: r.outcome.Step}
+	lost := setback{try: t, step: r.outcome.Step}
 	if t.purpose == forInspection {
-		lost.Ordinary = m.evidence.Performance.Failed(&t.subject, lost.Step, r.now)
+		lost.isOrdinary = m.evidence.Performance.Failed(&t.subject, lost.step, r.now)
 		if t.WasCut() {
 			m.evidence.Performance.Overtaken(&t.subject, r.now.Sub(t.sent), r.now)
 		}
@@ -250,16 +251,16 @@ func (r *recorder) recordLoss() {
 	// The next regular probe of an entry with a price per GB is minutes away. A host that has never
 	// responded is no reason to pay for an earlier one, because it is probably dead.
 	isRarelyProbed := t.spec.InList() && t.spec.PerGB > 0
-	if isRarelyProbed && t.purpose == forInspection && lost.Step == quality.Connecting &&
+	if isRarelyProbed && t.purpose == forInspection && lost.step == quality.Connecting &&
 		t.known().Overview().Reached {
 		m.evidence.Health.Doubt(&t.subject)
 	}
 
-	r.found.Setback = lost
+	req.addSetback(lost)
 	switch {
 	case t.exit.Vendor != nil && !req.keepsExit():
 		m.inventory.Vendor.Renew(t.exit.Vendor, r.now)
-	case t.exit.Vendor != nil, lost.Ordinary, lost.Step == quality.Receiving:
+	case t.exit.Vendor != nil, lost.isOrdinary, lost.step == quality.Receiving:
 	case t.purpose == forRelay: // the proxy may be frozen
 		m.evidence.Health.Avoid(&t.subject, r.now)
 	case t.Site().MaxTries() > 1 && !req.Page.BestEffort && t.known().Overview().Reached:

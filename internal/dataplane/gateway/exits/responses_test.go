@@ -14,7 +14,7 @@ import (
 // still counts as serving other hosts.
 func failAt(t *testing.T, f *exitstest.Fleet, host string) (servesOthers bool) {
 	try := f.TryAt(t, host, "", "/")
-	found := try.Report(&exits.Outcome{Kind: exits.Failed, Earlier: &exits.Need{}, MayBeDeadLink: true})
+	found := try.Report(&exits.Outcome{Kind: exits.Failed, MayBeDeadLink: true})
 	try.End(exits.Conclusion{Blame: exits.BlameUnclear})
 	return found.ServesOthers
 }
@@ -25,15 +25,15 @@ func TestResponse_VouchesForItsProxyWhenItArrivesAndNotWhenItsTryEnds(t *testing
 		"an inspected response": func(try *exits.Try) {
 			try.Received()
 			try.Report(&exits.Outcome{
-				Kind: exits.Inspected, Earlier: &exits.Need{}, FromSite: true, Summary: &site.Summary{},
+				Kind: exits.Inspected, FromSite: true, Summary: &site.Summary{},
 			})
 		},
 		"a relayed response": func(try *exits.Try) {
 			try.Received()
-			try.Report(&exits.Outcome{Kind: exits.Relayed, Earlier: &exits.Need{}, FromSite: true})
+			try.Report(&exits.Outcome{Kind: exits.Relayed, FromSite: true})
 		},
 		"the first data of a tunnel": func(try *exits.Try) {
-			try.Report(&exits.Outcome{Kind: exits.Opened, Earlier: &exits.Need{}, FromSite: true})
+			try.Report(&exits.Outcome{Kind: exits.Opened, FromSite: true})
 			try.Moved(0, 1)
 		},
 	} {

@@ -49,7 +49,7 @@ func (c *candidates) mayTestPath(e inventory.Exit) bool {
 // URL paths, which a normal response to its next try would show.
 func (c *candidates) suitsPathTest() bool {
 	r := c.request
-	return r.crawled != nil && len(c.need.Rejections) == 0 && len(c.beside) == 0 && !r.Page.Decoration
+	return r.crawled != nil && len(c.request.rejections) == 0 && len(c.beside) == 0 && !r.Page.Decoration
 }
 
 func (c *candidates) nextTest(e inventory.Exit, by scopes.Dimension) (at time.Time, may bool) {

@@ -8,8 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// Search finds the exits for one request. It keeps the request's place among those that wait, but
-// nothing about how its tries have gone. It is not safe for concurrent use, and must not be copied
+// Search finds the exits for one request. It is not safe for concurrent use, and must not be copied
 // after Begin.
 type Search struct {
 	m       *Manager
@@ -39,14 +38,11 @@ func (s *Search) Begin(m *Manager, q Query) {
 
 func (s *Search) begin(m *Manager, r *request) {
 	*s = Search{m: m, request: *r}
-	s.chooser = chooser{candidates: candidates{m: m, request: &s.request}, search: s}
+	s.chooser = chooser{candidates: m.candidatesFor(&s.request), search: s}
 }
 
-// candidatesLocked returns the exits that suit the request with that need now.
-func (s *Search) candidatesLocked(need *Need, now time.Time) *candidates {
-	s.chooser.setNeed(need)
-	return s.chooser.at(now)
-}
+// candidates returns the exits that suit the request of t now. The caller must hold the mutex.
+func (t *Try) candidates(now time.Time) *candidates { return t.search.chooser.at(now) }
 
 // lock takes the Manager's mutex, and returns the request's chooser, which is valid until unlock.
 func (s *Search) lock() *chooser {
@@ -62,7 +58,8 @@ func (s *Search) unlock() { s.m.mu.Unlock() }
 func (s *Search) Reason() Reason { return s.reason }
 
 // Acquire begins a try, which its caller must end. It blocks while it waits for an exit or for a
-// turn at a paced site, but not once ctx has ended or the client has left.
+// turn at a paced site, but not once ctx has ended or the client has left. Later calls for the try
+// read need again, so the caller may update it between them.
 func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 	s.chooser.prepare(need)
 	for !s.waiting.dismissed {

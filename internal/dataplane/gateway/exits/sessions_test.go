@@ -137,11 +137,12 @@ func TestSession_MovesAndNamesTheCause(t *testing.T) {
 		"a failed connection after a rejection": {responded: true, leaving: true, want: gatewayapi.MovedBroken},
 	} {
 		sessionStory(t, name, func(g *gateway) {
-			r := g.page(inSession).gets("a").fails(exits.BlameSite)
-			r.need.Responded = c.responded
+			blame := exits.BlameNobody
 			if c.leaving {
-				r.need.Leaving = r.try
+				blame = exits.BlameSite
 			}
+			r := g.page(inSession).gets("a").fails(blame)
+			r.need.Responded = c.responded
 			expect(g, "the cause", r.gets("b").search.Moved(), c.want)
 		})
 	}
@@ -159,11 +160,9 @@ func TestSession_MovesAndNamesTheCause(t *testing.T) {
 
 	sessionStory(t, "a tunnel test finds the proxy to which it moves", func(g *gateway) {
 		r := g.page(inSession).gets("a").fails(exits.BlameUnclear)
-		r.need.Leaving = r.try
 		r.need.TunnelTest = true
 		r.gets("b").opens().ends(exits.Conclusion{})
 		r.need.TunnelTest = false
-		r.need.Successor = r.try
 		r.gets("b")
 		expect(g, "the proxy that is asked for", g.lastCall().MoveTo, "ns/b")
 

@@ -39,8 +39,7 @@ func TestLimitOnOneSection_IsSeparatedFromOtherSections(t *testing.T) {
 	for name, other := range map[string]func(*gateway) *request{
 		"an image": func(g *gateway) *request { return g.page(image) },
 		"a retry": func(g *gateway) *request {
-			rejections := g.page(at("other.test")).gets("a").isRejected(overloaded).need.Rejections
-			return g.page().needs(func(n *exits.Need) { n.Rejections = rejections })
+			return g.page().after(g.page(at("other.test")).gets("a").isRejected(overloaded).try)
 		},
 	} {
 		limitedSearch(t, "is tested by a page right after "+name+" has been refused", func(g *gateway) {
@@ -318,7 +317,7 @@ func TestRefusedTrial_BuysAnExitOnlyIfNoOtherGroupIsLeft(t *testing.T) {
 func (g *gateway) limitEachID() {
 	for range 3 {
 		r := g.page().gets("v").isServed()
-		r.needs(func(n *exits.Need) { n.Escapes = true }).gets("v").isServed()
+		r.escapes().gets("v").isServed()
 	}
 }
 

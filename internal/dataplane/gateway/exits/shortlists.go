@@ -73,7 +73,7 @@ func (s *tierSearch) key() shortlistKey {
 	c := s.c
 	return shortlistKey{
 		surveyKey: c.surveyKey(policy.Only(s.tier)), use: s.use,
-		rejections: min(len(c.need.Rejections), site.DefaultMaxTries-1),
+		rejections: min(len(c.request.rejections), site.DefaultMaxTries-1),
 		inspected:  c.inspected(), needsWorkingExit: c.needsWorkingExit(), lastResort: c.need.LastResort,
 	}
 }

@@ -103,7 +103,7 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 // sessionHasVerdict reports whether a rejection of this request in a session has been judged. The
 // request must then obey the result even at a small host of a broad crawl. It would otherwise use up
 // its tries on the session's exit, although that exit is known to be refused.
-func (c *candidates) sessionHasVerdict() bool { return c.inSession() && len(c.need.Rejections) > 0 }
+func (c *candidates) sessionHasVerdict() bool { return c.inSession() && len(c.request.rejections) > 0 }
 
 // statedPause is siteStanding for a small host of a broad crawl, at which only pauses hold that the
 // host has stated. They are from a time at which it got the full effort.

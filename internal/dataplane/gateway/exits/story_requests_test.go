@@ -110,6 +110,24 @@ func (r *request) needs(change func(*exits.Need)) *request {
 	return r
 }
 
+// after makes r a retry of the requests of those tries.
+func (r *request) after(earlier ...*exits.Try) *request {
+	r.search.Follow(earlier...)
+	return r
+}
+
+// continues makes r ask for the rest of the body of t.
+func (r *request) continues(t *exits.Try) *request {
+	r.search.Continue(t)
+	return r
+}
+
+// escapes makes r test whether a new exit ID avoids a limit.
+func (r *request) escapes() *request {
+	r.search.Escape()
+	return r
+}
+
 func noWait(n *exits.Need)      { n.Wait = exits.NoWait }
 func lastResort(n *exits.Need)  { n.LastResort = true }
 func aboveTier0(n *exits.Need)  { n.Tiers.Floor = 1 }
@@ -168,7 +186,6 @@ func (r *request) second() string {
 }
 
 func (r *request) reports(o exits.Outcome) *request {
-	o.Earlier = &r.need
 	r.findings = r.try.Report(&o)
 	r.g.carryOut(r.findings.Checks)
 	return r
@@ -190,7 +207,6 @@ func (r *request) isServed() *request { return r.receives(page).ends(exits.Concl
 func (r *request) isRejected(s site.Summary) *request {
 	r.receives(s).ends(exits.Conclusion{Suspect: &blocks.Rejection{Sign: s.Sign, RetryAfter: s.RetryAfter}})
 	r.need.Responded = true
-	r.need.Rejections = append(r.need.Rejections, r.try.RejectedTry())
 	return r
 }
 

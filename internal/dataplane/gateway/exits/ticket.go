@@ -35,8 +35,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	defer s.unlock()
 	// A request that has waited would be served under any limit, so its success through a new exit
 	// ID would show nothing.
-	c.escapes = false
-	t.earlier.renewal.Escapes = false
+	s.request.escapes = false
 
 	s.turns.queued = cmp.Or(s.turns.queued, c.now)
 	k := ticketFor(t, s.turns.queued, s.turns.queued.Add(c.client.Wait))
@@ -60,7 +59,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 		k.Line.Priority = pacing.LastResort
 	case len(c.beside) > 0:
 		k.Line.Priority = pacing.SecondTry
-	case len(c.need.Rejections) > 0:
+	case len(c.request.rejections) > 0:
 		k.Line.Priority = pacing.Retry
 	}
 	return k

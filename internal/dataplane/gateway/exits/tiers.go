@@ -57,13 +57,13 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 func (c *chooser) otherFamily(
 	matching *inventory.Class, tier policy.Tier, proxies *inventory.TierList, suits proxyTest,
 ) *inventory.Proxy {
-	misrouted := c.need.Misrouted
+	misrouted := c.request.misrouted
 	if misrouted == nil ||
-		matching.CountIf(func(k inventory.Kind) bool { return k.Tier == tier && k.IPv6 != misrouted.UsesIPv6() }) == 0 {
+		matching.CountIf(func(k inventory.Kind) bool { return k.Tier == tier && k.IPv6 != misrouted.spec.IPv6 }) == 0 {
 		return nil
 	}
 	return c.pickIn(tier, proxies, func(p *inventory.Proxy) bool {
-		return p.Spec.IPv6 != misrouted.UsesIPv6() && suits(p) && !c.isAvoided(p)
+		return p.Spec.IPv6 != misrouted.spec.IPv6 && suits(p) && !c.isAvoided(p)
 	})
 }
 

@@ -61,7 +61,10 @@ type Try struct {
 	activity      activity
 	hostListCheck hostListCheck
 	admission     admission
-	earlier       earlierTries
+	// forbiddenBelow says that the site has already forbidden the request's URL through a lower tier.
+	forbiddenBelow bool
+	// blame is that of the try's Conclusion.
+	blame Blame
 	// suspicion is nil unless the try has ended with a Conclusion that suspects its exit.
 	suspicion *suspicion
 
@@ -112,6 +115,9 @@ func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *in
 // which has no Search.
 func (t *Try) request() *request { return &t.search.request }
 
+// need returns what package retry asks of the request of t now.
+func (t *Try) need() *Need { return t.search.chooser.need }
+
 // Proxy returns the state of the proxy when it was chosen. The caller must not change it.
 func (t *Try) Proxy() *gatewayapi.Proxy { return &t.spec.Proxy }
 
@@ -120,9 +126,6 @@ func (t *Try) ExitName() string { return t.exit.VendorName() }
 
 // IsListed reports whether the proxy of t comes from a proxy list, such as a vendor's.
 func (t *Try) IsListed() bool { return t.spec.InList() }
-
-// UsesIPv6 reports whether the exit is known to have an IPv6 address.
-func (t *Try) UsesIPv6() bool { return t.spec.IPv6 }
 
 // Site returns the site.Site that governs the try's host in the namespace of its exit.
 func (t *Try) Site() site.Site { return t.subject.Site }

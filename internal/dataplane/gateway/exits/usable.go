@@ -86,7 +86,7 @@ func (m *Manager) ordinaryRequest(principal, host string, now time.Time) *candid
 	s.Begin(m, Query{Client: &Client{Principal: principal}, Host: host, Page: Page{Address: host, Path: "/"}})
 	s.request.crawled = m.evidence.Breadth.Find(principal, host)
 	s.request.isHypothetical = true
-	return s.candidatesLocked(&Need{}, now)
+	return s.chooser.at(now)
 }
 
 // skips says why p gets no share of the requests that reach its tier, or returns "". A proxy gets none

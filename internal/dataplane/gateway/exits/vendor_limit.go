@@ -17,19 +17,14 @@ func heedsVendorLimits(t *Try) bool {
 	return t.spec.Rotating.HasErrorRules() && t.client.Pin == "" && t.search != nil && !t.request().isControl()
 }
 
-// EarlierLimit is the last rate limit of a proxy vendor that an earlier try of the request has met.
-type EarlierLimit struct {
-	// Try is the try that has met the vendor's rate limit, or nil if the request has met none.
-	Try *Try
-	// Until is when the request may again be sent through the proxy whose vendor has limited it.
-	Until time.Time
-}
+// VendorPause is how long a request keeps away from a vendor that has applied its own limit to it.
+const VendorPause = time.Second
 
 // vendorPauseEnd returns until when the request must keep away from a proxy, which can be in the past.
 func vendorPauseEnd(c *candidates, proxyID string) time.Time {
 	end := c.m.vendorPauses.end(proxyID, c.request.Host)
-	if own := c.need.Limit; own.Try != nil && own.Try.spec.ID == proxyID {
-		return policy.Later(end, own.Until)
+	if c.request.limitedBy == proxyID {
+		return policy.Later(end, c.request.limitedUntil)
 	}
 	return end
 }
@@ -46,12 +41,14 @@ func recordVendorsLimit(t *Try, o *Outcome, now time.Time) {
 		return
 	}
 
+	r := t.request()
 	t.m.vendorPauses.limited(vendorLimit{
 		response: o.Vendor, principal: t.client.Principal, proxyID: t.spec.ID,
 		host: strings.Clone(t.subject.Host), sent: t.sent,
 		billed:   FeeOf(t).WasReserved() && !t.spec.Rotating.HasFreeErrors(),
-		repeated: o.Earlier.Limit.Try != nil, otherTries: t.exit.Proxy.Load() - 1,
+		repeated: r.limitedBy != "", otherTries: t.exit.Proxy.Load() - 1,
 	}, now)
+	r.limitedBy, r.limitedUntil = t.spec.ID, now.Add(VendorPause)
 }
 
 // awaitVendor returns t if its vendor is not paused. Otherwise it ends t and waits, and the request

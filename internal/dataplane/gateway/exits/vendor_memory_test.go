@@ -62,7 +62,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 				t.Fatalf("request %d got %+v and %+v, want an exit of the vendor", n, try, refusal)
 			}
 			if n%3 != 1 {
-				try.Report(&Outcome{Kind: Inspected, Earlier: &Need{}, Summary: &site.Summary{Grade: site.Served}})
+				try.Report(&Outcome{Kind: Inspected, Summary: &site.Summary{Grade: site.Served}})
 			}
 
 			var conclusion Conclusion

@@ -49,13 +49,21 @@ func (s *suspicion) judge(rejection blocks.Rejection, now time.Time) []*Check {
 	confirmEarlierLimit(s.t)
 	judged, effects := s.record(rejection, now)
 	s.rejection = judged
+
+	// The try has reached the site, which may also have caused the earlier failures.
+	r := s.t.request()
+	r.rejections = append(slices.Clip(r.rejections), judged)
+	r.suspects = nil
+	if rejection.Sign.Outcome == site.Unreachable {
+		r.setbacks = nil
+	}
 	return s.t.m.carryOut(s.t, effects, now)
 }
 
 // record fills in the remaining fields of the rejection, and passes it to the record of the try's
 // site, of its section of the site, or of its hosting platform.
 func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, evidence.Effects) {
-	m, t := s.t.m, s.t
+	m, t, req := s.t.m, s.t, s.t.request()
 	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
 		return s.recordWithoutLearning(rejection, now)
 	}
@@ -72,7 +80,7 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 
 	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
 	if scope := t.subject.Scope; scope.Separate != nil { // the section's limit explains earlier rejections
-		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.RejectedTry) bool {
+		req.rejections = slices.DeleteFunc(slices.Clone(req.rejections), func(r *blocks.RejectedTry) bool {
 			return r.Origin.Site != scope.Key
 		})
 	}
@@ -93,7 +101,7 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 
 	dismissed := rules.Intake.Decide(rules.Arrival{
 		ExitIsGone:           wasBannedMeanwhile(t, now) || t.isOutdated(),
-		ForbiddenInLowerTier: t.earlier.forbiddenBelow,
+		ForbiddenInLowerTier: t.forbiddenBelow,
 		RefusedAsNewGroup:    isRefusedAsNewGroup,
 	})
 	if dismissed.Matched() {
@@ -143,12 +151,14 @@ func overlapping(t *Try) []*Try {
 }
 
 func (s *suspicion) recordForID(rejection blocks.Rejection, now time.Time) {
-	t := s.t
+	t, r := s.t, s.t.request()
 	renewal, effects := t.m.evidence.Performance.RejectedID(&t.subject, evidence.IDRejection{
-		Rejection: rejection, Escaped: t.earlier.renewal.Escapes,
-		KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
+		Rejection: rejection, Escaped: r.escapes, KeepsExit: r.keepsExit(), Load: t.exit.Proxy.Load(),
 	}, now)
-	t.earlier.renewal = renewal
+	r.escapes = renewal.Escapes
+	if renewal.RejectedNew {
+		r.rejectedNew = t.exit.Proxy
+	}
 	t.m.carryOut(t, effects, now)
 }
 
@@ -161,9 +171,6 @@ func wasBannedMeanwhile(t *Try, now time.Time) bool {
 type Explanation struct {
 	blocks.Diagnosis
 	Basis rules.Basis
-	// Rejections has the rejections of the request that still count, ending with the rejection of
-	// this try.
-	Rejections []*blocks.RejectedTry
 	// LacksControl says that requests like this one, such as POSTs, cannot be repeated as control
 	// requests to test an exit. A crawl of them must therefore be judged by its own rejections
 	// (blocks.Request.LacksControl).
@@ -173,17 +180,12 @@ type Explanation struct {
 	MayRotate bool
 }
 
-// RejectedTry returns the record of the try's rejection. It may be called only for a suspected try,
-// and only after End. The caller must only pass the result back, in Need.Rejections or to GiveBack,
-// because its verdict changes under the Manager's mutex.
-func (t *Try) RejectedTry() *blocks.RejectedTry { return t.suspicion.rejection }
-
 // AwaitVerdict blocks until it is clear what has caused the rejection of t. It may be called only
 // for a suspected try, and only after End. The verdict is blocks.Undecided if the deadline passes,
 // ctx ends or the client leaves first.
-func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) (Explanation, Assessment) {
+func (t *Try) AwaitVerdict(ctx context.Context, deadline time.Time) (Explanation, Assessment) {
 	for waits := true; ; {
-		found, assessment, changed := t.suspicion.readVerdict(need, waits)
+		found, assessment, changed := t.suspicion.readVerdict(waits)
 		if changed == nil {
 			return found, assessment
 		}
@@ -194,14 +196,14 @@ func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) 
 // readVerdict returns the explanation of the rejection and an assessment of the try. If there is no
 // verdict yet and the request can wait, it returns only a channel, which is closed when there may
 // be a verdict.
-func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment, <-chan struct{}) {
+func (s *suspicion) readVerdict(waits bool) (Explanation, Assessment, <-chan struct{}) {
 	m, t, rejection := s.t.m, s.t, s.rejection
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
 
 	found := Explanation{Diagnosis: rejection.Diagnosis}
-	shortcut := rules.WhileWaiting.Decide(s.waitView(need, waits, now))
+	shortcut := rules.WhileWaiting.Decide(s.waitView(waits, now))
 	if shortcut.Matched() {
 		found.Diagnosis = blocks.Diagnosis{Ruling: rules.Ruling{Verdict: shortcut.Then.Verdict}, Rule: shortcut.Rule}
 		found.Basis = shortcut.Then.Basis
@@ -217,15 +219,14 @@ func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment
 	if shortcut.Matched() {
 		m.o.Trace.Verdict(found.Diagnosis, rejection.Subject())
 	}
-	found.Rejections = append(slices.Clip(t.earlier.rejections), rejection)
 	found.LacksControl = rejection.LacksControl()
 	found.MayRotate = s.rotation.IsOnlyEntry()
-	return found, assess(t, need, now), nil
+	return found, assess(t, now), nil
 }
 
 // waitView returns the input for rules.WhileWaiting, the rules that can end a request's wait for
 // the verdict on its rejection early. waits says that the request can still wait.
-func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
+func (s *suspicion) waitView(waits bool, now time.Time) rules.Wait {
 	if !waits {
 		return rules.Wait{IsOver: true}
 	}
@@ -238,22 +239,20 @@ func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
 		RefusedBesideOthers: s.overlapping != nil,
 		GroupHasWorked:      m.evidence.Assess(&t.subject).Group.HasWorked,
 		OthersAreUnderWay:   mayAwaitPages && slices.ContainsFunc(s.overlapping, (*Try).isOpen),
-		EarlierExitWasCause: onlyOtherExitsCanTell && t.search.candidatesLocked(need, now).passedExitIsAtFault(),
-		OtherExitIsFree:     verdict == blocks.Undecided && isBetterOffElsewhere(t, need, now),
+		EarlierExitWasCause: onlyOtherExitsCanTell && t.candidates(now).passedExitIsAtFault(),
+		OtherExitIsFree:     verdict == blocks.Undecided && isBetterOffElsewhere(t, now),
 	}
 }
 
-// GiveBack records that the request ends without a page after the given rejections. last is the
-// request's last try.
-func (s *Search) GiveBack(last *Try, rejections []*blocks.RejectedTry) {
-	// A rejection that other hosts of the hosting platform have corroborated needs no further evidence.
-	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.RejectedTry) bool { return r.Corroborated })
-	if len(rejections) == 0 {
-		return
-	}
+// GiveBack records that the request ends without a page. last is the request's last try.
+func (s *Search) GiveBack(last *Try) {
+	clientLeft := s.request.Peer.Left()
+	c := s.lock()
+	defer s.unlock()
 
-	event := blocks.GaveUp{Rejections: rejections, ClientLeft: s.request.Peer.Left()}
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	s.m.record(last, event, s.m.o.Clock.Now())
+	// A rejection that other hosts of the hosting platform have corroborated needs no further evidence.
+	open := slices.DeleteFunc(slices.Clone(s.request.rejections), func(r *blocks.RejectedTry) bool { return r.Corroborated })
+	if len(open) > 0 {
+		s.m.record(last, blocks.GaveUp{Rejections: open, ClientLeft: clientLeft}, c.now)
+	}
 }

@@ -31,7 +31,7 @@ func TestManyWaitingRequests(t *testing.T) {
 
 					r.try.Received()
 					r.try.Report(&exits.Outcome{
-						Kind: exits.Inspected, FromSite: true, Summary: new(page), Earlier: &r.need,
+						Kind: exits.Inspected, FromSite: true, Summary: new(page),
 					})
 					r.try.End(exits.Conclusion{})
 					served.Add(1)

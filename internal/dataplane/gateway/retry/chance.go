@@ -52,7 +52,7 @@ func (s *State) afterOrdinary(e *Event) Action {
 func (s *State) blameChance(e *Event, rule Rule) Action {
 	e.blame = exits.BlameChance
 	s.failures.last = e.cause
-	s.wait = exits.WaitForAny
+	s.need.Wait = exits.WaitForAny
 	return retryBy(rule)
 }
 

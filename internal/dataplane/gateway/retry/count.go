@@ -49,7 +49,7 @@ func (r *run) countFailure(e Event) Event {
 		r.req.Tracked.FailedAtVendor(f.Status)
 	}
 
-	isSites := e.Sign != (site.Sign{}) && !e.Setback.Ordinary
+	isSites := e.Sign != (site.Sign{}) && !e.Ordinary
 	switch {
 	case r.state.Binding == Pinned:
 	case e.Paid && e.Kind == Failed && r.req.Inspected:
@@ -79,7 +79,7 @@ func signOfPaidFailure(e *Event, isSites bool) string {
 // them to the usage and the log. If the try whose result is used has failed too, the other tries
 // that were sent count against the Site's maxTries.
 func (r *run) countOthers(result *tries.Result) {
-	r.state.addLosses(result.Losses)
+	r.state.addDead(result.Dead)
 	for _, controls := range result.Controls {
 		r.req.Record.AddOwn(controls, r.req.Record.Tries()+1)
 	}

@@ -1,6 +1,10 @@
 package retry
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+)
 
 const (
 	// maxForged limits how many exits one request tries when they present a bad certificate for a
@@ -29,26 +33,17 @@ const (
 // The rules for failures are in decide_failures.go, chance.go, dead_link.go, same_exit.go and
 // proxy_outage.go, and the rules for rejections are in decide_rejections.go and tied_link.go.
 // effort.go shortens or extends both. All of them charge the tries in one list (list.go) against the
-// bounds of bounds.go, and ending.go has the last word. history.go then works out which exits the next
-// try may use. Each action has the name of its rule, from rules.go.
+// bounds of bounds.go, and say which exits the next try may use (exclusions.go). ending.go has the last
+// word. Each action has the name of its rule, from rules.go.
 func Decide(s State, e Event) (State, Action) {
-	was := s.nextTry()
-	s.history.learn(&e, was)
-	var a Action
 	if e.Advice != exits.NoAdvice {
-		a = s.afterAdvice(&e)
-	} else {
-		s.noteTry(&e)
-		a = s.settle(&e, s.applyRules(&e))
-		a = s.history.link.steer(&e, s.blocked.sign, a)
+		a := s.afterAdvice(&e)
+		return s, a
 	}
 
-	s.history.follow(&e, &a, was)
-	if was.tunnelTest && !s.testsTunnel() {
-		// The tunnel test, which checks whether another exit reaches the site, has ended. The test
-		// may have moved to higher tiers of proxies, but its session has not.
-		s.history.returnToLowest()
-	}
+	s.noteTry(&e)
+	tiers := s.need.Tiers
+	a := s.steerLink(&e, tiers, s.settle(&e, s.applyRules(&e)))
 	return s, a
 }
 
@@ -69,7 +64,14 @@ func (s *State) noteTry(e *Event) {
 		s.unexplained = e.Unexplained
 	case Opened, Normal:
 		s.tries.add(try{})
-	case NoExit, HostServes, HostStillFails:
+	case NoExit:
+	}
+
+	if e.Kind == Judged {
+		s.addVerdict(e)
+	}
+	if e.OnLogin { // the site limits the request's credentials, so a higher tier does not help
+		s.need.Tiers.Floor = 0
 	}
 
 	if e.Paid && !e.isVendorsLimit() {
@@ -95,19 +97,15 @@ func (s *State) applyRules(e *Event) Action {
 		return s.afterRejection(e)
 	case Judged:
 		return s.afterVerdict(e)
-	case HostServes:
-		return retryBy(retryHostServes)
-	case HostStillFails:
-		return retryBy(retryBriefly)
 	case Opened, Normal:
 	}
 
 	if e.RetryAfter > 0 {
 		return afterUsedUpQuota(e)
 	}
-	if s.testsTunnel() {
+	if s.need.TunnelTest {
 		// The tunnel test has shown that the site is up, so the session moves to another exit.
-		s.failures.tunnelTestFor = nil
+		s.endTunnelTest()
 		return retryBy(retryTunnelOpened)
 	}
 	return stop(stopNoRetryNeeded)
@@ -115,7 +113,7 @@ func (s *State) applyRules(e *Event) Action {
 
 // settle classes the try of e, and completes the action that the rules want.
 func (s *State) settle(e *Event, wanted Action) Action {
-	if e.Kind.isAboutTry() {
+	if e.Kind != NoExit {
 		s.tries.last.class = s.classOf(e)
 	}
 	if e.cause != nil && wanted.Suspect == nil && s.tries.last.class.MayBeURLs() {
@@ -124,37 +122,45 @@ func (s *State) settle(e *Event, wanted Action) Action {
 
 	a := s.end(e, wanted)
 	if s.outage.state == roundFailed {
-		s.wait = exits.NoWait
+		s.need.Wait = exits.NoWait
+	}
+	if a.Passed {
+		s.pass(e)
 	}
 	a.Suspect = wanted.Suspect
 	a.Cause = e.cause
 	a.Blame = e.blame
 	if a.Step.sendsAgain() && e.mayHideVendorsLimit() {
-		a.NotBefore = s.resumeAfter(vendorPause, e.Now)
+		a.NotBefore = s.resumeAfter(exits.VendorPause, e.Now)
 	}
 	return a
 }
 
 func retryBy(rule Rule) Action { return Action{Step: Retry, Rule: rule} }
 
+func retryAt(notBefore time.Time, rule Rule) Action {
+	return Action{Step: Retry, Rule: rule, NotBefore: notBefore}
+}
+
+// moveUp restricts the request's further tries to the tiers above the tier of e.
+func (s *State) moveUp(e *Event, rule Rule) Action {
+	s.need.Tiers.Floor, s.movedForFailures = e.Tier+1, e.Kind == Failed
+	return retryBy(rule)
+}
+
 // afterAdvice acts on the advice that package exits returns when the situation has changed while
 // the request was looking for an exit.
 func (s *State) afterAdvice(e *Event) Action {
-	a := Action{Step: ChooseAgain}
 	switch e.Advice {
 	case exits.LastResort:
-		a.Rule = retryAllExitsRefused
-		s.phase = lastResort
+		s.phase, s.need.LastResort = lastTry, true
+		return retryBy(retryAllExitsRefused)
 	case exits.HigherTier:
-		a.Rule = retryTierIsBusy
-		a.next = higherTier
-	case exits.WaitAfterAll:
-		a.Rule = retryWaitForExit
-		s.wait = exits.WaitForAny
-		a.next = passedExits
-	case exits.NoAdvice:
+		return s.moveUp(e, retryTierIsBusy)
+	default:
+		s.need.Wait, s.need.Exclusions.Passed = exits.WaitForAny, nil
+		return retryBy(retryWaitForExit)
 	}
-	return a
 }
 
 func (s *State) afterRefusal(e *Event) Action {
@@ -162,11 +168,12 @@ func (s *State) afterRefusal(e *Event) Action {
 		return stop(stopBudget)
 	}
 
-	if e.ClientLeft || s.testsTunnel() || !s.failures.again {
+	if e.ClientLeft || s.need.TunnelTest || !s.failures.again {
 		return stop(stopNoExit)
 	}
 
 	// Without another exit, the exits that have failed are worth another try.
 	s.failures.again = false
-	return Action{Step: Retry, Rule: retryFailedExits, next: sameExits}
+	s.readmit()
+	return retryBy(retryFailedExits)
 }

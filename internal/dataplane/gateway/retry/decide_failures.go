@@ -7,22 +7,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// remedy is the kind of retry that could help after a failed try.
-type remedy uint8
-
-const (
-	noRemedy remedy = iota
-	// sameExit tries again over a new connection. Any suitable exit may be used, including the exit
-	// that has just failed.
-	sameExit
-	// otherExit tries another exit. If the request has a session, the session moves to that exit.
-	otherExit
-	// testTunnelFirst looks for another exit that reaches the site, and moves the session only if
-	// such an exit is found. A site that is down therefore moves no session.
-	testTunnelFirst
-)
-
+// afterFailure returns what the rules want after a failed try, unless no further try is allowed.
 func (s *State) afterFailure(e *Event) Action {
+	var veto Rule
+	switch {
+	case e.ClientLeft:
+		veto = stopClientLeft
+	case e.Aborted != nil:
+		veto = stopAborted
+	case e.Fault.Cause == transport.Withheld:
+		veto = stopNotSent
+	case e.isFinal():
+		// That holds for a vendor's response too, because a site can imitate it.
+		veto = stopNotRepeatable
+	}
+
+	a := s.remedyFailure(e, veto == "")
+	if veto != "" {
+		a.Step, a.Rule = giveUp, veto
+	}
+	return a
+}
+
+func (s *State) remedyFailure(e *Event, mayRetry bool) Action {
 	switch {
 	case e.failedBeforeProxy():
 		s.failures.last = e.cause
@@ -30,29 +37,35 @@ func (s *State) afterFailure(e *Event) Action {
 			return stop(stopOutOfFiles)
 		}
 		return stop(stopViaFailed)
-	case e.isVendorsLimit() && !e.wasInterrupted():
-		return s.afterVendorsLimit(e)
-	case e.isVendorsRefusal() && !e.wasInterrupted():
-		return s.afterVendorsRefusal(e)
+	case e.blame == exits.BlameLimit && s.Binding != Pinned:
+		// The try counts against no bound, because the site has not received it. Package exits delays
+		// the next one through that vendor, and refuses it once the request's wait is over.
+		return retryBy(retryVendorLimit)
+	case e.blame == exits.BlameRequest && s.Binding != Unbound:
+		// A vendor's refusal of a single request is no reason to move a session or a login.
+		s.addFailure(e, exits.NoWait)
+		return stop(stopKeepsExit)
 	case s.isBrief(e):
 		return s.afterBriefFailure(e)
 	case e.Kind == BrokenOff:
 		// Some sites end every response too early, and some clients accept that, so the client is
 		// still owed a response.
-		s.blocked.responded = true
+		s.need.Responded = true
 		s.phase = owingResponse
 	}
 
 	switch {
-	case e.Setback.Ordinary:
+	case e.Ordinary:
 		return s.afterOrdinary(e)
-	case e.Sign.Outcome == site.Unreachable && e.SiteHasWorked && !s.phase.isLast() && !s.BestEffort && !e.PerRequest:
-		return s.afterUnreachable(e)
+	case e.Sign.Outcome == site.Unreachable && e.SiteHasWorked && s.phase != lastTry && !s.BestEffort && !e.PerRequest:
+		// Control requests find out why a site that has worked is unreachable.
+		return s.afterUnreachable(e, mayRetry && s.MaxTries > 1)
 	case s.repeatsConnection(e):
 		s.tries.charge(repeatedConnections)
 		return s.blameChance(e, retrySameExit)
 	case s.exploresAfter(e):
 		s.failures.last = e.cause
+		s.excludeFailed(e)
 		return s.explore(e)
 	}
 	return s.applyRemedy(e)
@@ -72,21 +85,19 @@ func (s *State) applyRemedy(e *Event) Action {
 	}
 
 	wait := s.waitAfter(e)
-	help, rule := s.remedy(e)
-	s.addFailure(e, help, wait)
-
-	a, spent := retryBy(rule), s.spent()
-	turnedAway := e.unreachable || e.cause == failure.SiteReset && !e.SiteHasWorked
 	switch {
-	case help == noRemedy:
-		return stop(rule)
-	case help == testTunnelFirst:
-		s.failures.tunnelTestFor = e.cause
-	case help == otherExit && s.tries.used(failedExits) >= triesPerTier && e.HasDearer && e.blame != exits.BlameCertificate:
-		return Action{Step: Retry, Rule: retryTierFailed, next: higherTier}
-	case turnedAway && spent > 1:
+	case e.cause == failure.SiteReset && s.inSession() && !e.spent && !e.isFinal() && !e.ClientLeft:
+		e.blame = exits.BlameNobody
+	case e.blame == exits.BlameID && (s.left(unservedIDs) <= 1 || e.late):
+		e.blame = exits.BlameAllIDs
+	}
+	s.addFailure(e, wait)
+
+	a := s.remedy(e)
+	turnedAway := e.unreachable || e.cause == failure.SiteReset && !e.SiteHasWorked
+	if turnedAway && s.spent() > 1 && a.Rule != retryTierFailed {
 		// The site may be restarting, or may enforce a rate limit by closing connections.
-		a.NotBefore = s.resumeAfter(forRecovery.After(spent-1), e.Now)
+		a.NotBefore = s.resumeAfter(forRecovery.After(s.spent()-1), e.Now)
 	}
 	return a
 }
@@ -104,96 +115,85 @@ func (s *State) waitAfter(e *Event) exits.Wait {
 	return exits.NoWait
 }
 
-// afterUnreachable handles a failure to reach a site that has worked before. It asks for control
-// requests, which find out the cause.
-func (s *State) afterUnreachable(e *Event) Action {
-	a := Action{Step: AwaitVerdict}
-	switch {
-	case e.isFinal():
-		a = stop(stopNotRepeatable)
-	case e.ClientLeft:
-		a = stop(stopClientLeft)
-	case s.MaxTries == 1:
-		a = stop(stopNoTriesLeft)
-	default:
+func (s *State) afterUnreachable(e *Event, awaitsVerdict bool) Action {
+	e.blame = exits.BlameNobody // the verdict will say
+	a := stop(stopNoTriesLeft)
+	if awaitsVerdict {
+		a = Action{Step: AwaitVerdict}
 		s.forgetFailures()
 		s.failures.last = e.cause
 	}
-
-	e.blame = exits.BlameNobody // the verdict will say
-	a.Suspect = s.suspicion(e, a.Step == AwaitVerdict)
+	a.Suspect = s.suspicion(e, awaitsVerdict)
 	return a
 }
 
-// remedy returns the kind of retry that could help after the failed try e, and the rule that says
-// so. It may also correct e.blame.
-func (s *State) remedy(e *Event) (remedy, Rule) {
+// remedy returns the retry that could help after the failed try e, which has been charged.
+func (s *State) remedy(e *Event) Action {
 	switch {
-	case e.ClientLeft:
-		return noRemedy, stopClientLeft
-	case e.Aborted != nil:
-		return noRemedy, stopAborted
-	case e.Fault.Cause == transport.Withheld:
-		return noRemedy, stopNotSent
-	case e.isFinal():
-		return noRemedy, stopNotRepeatable
 	case e.blame == exits.BlameSite:
-		return noRemedy, stopSiteFault
+		return stop(stopSiteFault)
 	case s.Binding == Pinned && e.blame != exits.BlameNobody:
-		return noRemedy, stopPinned
+		return stop(stopPinned)
+	case e.blame == exits.BlameNobody && e.cause == failure.SiteReset:
+		// A new connection through the session's exit shows whether its proxy has died.
+		return retryBy(retrySessionWasReset)
+	case e.blame == exits.BlameNobody && s.left(cutTries) <= 0:
+		return stop(stopCutTooOften)
 	case e.blame == exits.BlameNobody:
 		// An idle connection turned out to be closed, or the gateway itself has aborted the try.
-		if s.left(cutTries) > 1 {
-			return sameExit, retryNewConnection
-		}
-		return noRemedy, stopCutTooOften
-	case e.blame == exits.BlameID && s.left(unservedIDs) > 1 && !e.late:
-		// The vendor may have an exit for another ID.
-		return sameExit, retryOtherID
-	case e.blame == exits.BlameRoute && s.left(unroutableExits) > 0 && !e.late && !s.inSession():
+		return retryBy(retryNewConnection)
+	case e.blame == exits.BlameID:
+		return retryBy(retryOtherID)
+	case s.tries.last.charged&unroutableExits != 0 && !e.late && !s.inSession():
 		// An exit of the other address family may have a route.
-		return sameExit, retryNoRoute
-	case e.cause == failure.SiteReset && s.inSession() && !e.spent:
-		// The try is repeated on a new connection through the same exit. That connection shows
-		// whether the proxy has died, and if so moves the session.
-		e.blame = exits.BlameNobody
-		return sameExit, retrySessionWasReset
+		return retryBy(retryNoRoute)
 	case s.inspected() && e.mayCountAtSite() && !e.blame.Certain():
 		// The site may be the cause, so the Site's maxTries limits the retries.
 		if e.spent {
-			return noRemedy, stopNoTriesLeft
+			return stop(stopNoTriesLeft)
 		}
 		if s.inSession() {
-			return noRemedy, stopKeepsExit
+			return stop(stopKeepsExit)
 		}
-		return otherExit, retrySiteMayHaveFailed
-	case e.mayBeForged() && s.tries.used(failedExits)+1 < maxForged && !e.late && !s.inSession():
+		return s.otherExit(e, retrySiteMayHaveFailed)
+	case e.mayBeForged() && s.tries.used(failedExits) < maxForged && !e.late && !s.inSession():
 		// In a proxy list, many proxies may forge certificates. Tries through them do not reach the
 		// site, so more exits are tried.
-		return otherExit, retryForgedCertificate
-	case s.left(failedExits) <= 1:
-		return noRemedy, stopFailedExits
+		return s.otherExit(e, retryForgedCertificate)
+	case s.left(failedExits) <= 0:
+		return stop(stopFailedExits)
+	case e.blame == exits.BlameRequest:
+		return retryBy(retryVendorRefusal)
 	case e.late:
-		return noRemedy, stopConnectTime
+		return stop(stopConnectTime)
 	case s.Binding == StrictSession:
-		return noRemedy, stopStrictSession
+		return stop(stopStrictSession)
 	case e.OutsideSession && !e.showsBrokenProxy():
 		// The request is for a host outside the session's site, and the exit may still work for the
 		// session's own site.
 	case !s.inSession(), e.blame.Certain():
-		return otherExit, retryProxyFailed
+		return s.otherExit(e, retryProxyFailed)
 	case !e.sent, e.blame == exits.BlameRoute:
-		// The session must not move just because the site is down, so a tunnel test first checks
-		// whether another exit reaches the site.
-		return testTunnelFirst, retryTestTunnel
+		// The session moves only if another exit reaches the site, so a site that is down moves none.
+		s.need.TunnelTest = true
+		return retryBy(retryTestTunnel)
 	}
-	return noRemedy, stopKeepsExit
+	return stop(stopKeepsExit)
 }
 
-// addFailure charges the failed try e, and records whether the next try waits for an exit.
-func (s *State) addFailure(e *Event, help remedy, wait exits.Wait) {
-	f := &s.failures
-	f.again = help == otherExit && e.isWorthRepeating()
+// otherExit tries another exit after the failed try e. If the request has a session, the session moves.
+func (s *State) otherExit(e *Event, rule Rule) Action {
+	s.failures.again = e.isWorthRepeating()
+	if s.tries.used(failedExits) >= triesPerTier && e.HasDearer && e.blame != exits.BlameCertificate {
+		return s.moveUp(e, retryTierFailed)
+	}
+	return retryBy(rule)
+}
+
+// addFailure charges the failed try e, and records which exits the next try uses and waits for.
+func (s *State) addFailure(e *Event, wait exits.Wait) {
+	s.failures.again = false
+	s.excludeFailed(e)
 
 	switch {
 	case e.blame == exits.BlameNobody:
@@ -205,16 +205,19 @@ func (s *State) addFailure(e *Event, help remedy, wait exits.Wait) {
 			// The client has not waited for this try, so its error explains nothing.
 			return
 		}
-	case e.blame == exits.BlameID && help == sameExit:
+	case e.blame == exits.BlameID:
 		s.tries.charge(unservedIDs)
 		return
-	case e.blame == exits.BlameID:
-		e.blame = exits.BlameAllIDs
+	case e.blame == exits.BlameAllIDs:
 		s.tries.charge(unservedIDs | failedExits)
 	case e.blame == exits.BlameRoute && s.left(unroutableExits) > 0:
 		s.tries.charge(unroutableExits)
 	default:
 		s.tries.charge(failedExits)
 	}
-	f.last, s.wait = e.cause, wait
+
+	s.need.Wait = wait
+	if !s.need.TunnelTest { // the client gets the error of its session's exit
+		s.failures.last = e.cause
+	}
 }

@@ -11,6 +11,7 @@ import (
 )
 
 func (s *State) afterRejection(e *Event) Action {
+	s.need.Returns = false
 	s.blocked.statedEnd = time.Time{}
 	if e.RetryAfter > 0 {
 		s.blocked.statedEnd = e.Now.Add(e.RetryAfter)
@@ -28,9 +29,6 @@ func (s *State) afterRejection(e *Event) Action {
 	if s.repeatsVerdict(e) {
 		return stop(s.late.putOff)
 	}
-	if s.inSession() {
-		s.sessionTier.askForVerdict()
-	}
 
 	a := Action{Step: AwaitVerdict}
 	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.HasRetryAfter
@@ -47,7 +45,7 @@ func (s *State) afterRejection(e *Event) Action {
 	// The rejection of a third-party resource of a page causes no ban, but it is still reported if
 	// it signals a rate limit.
 	isEvidence := !s.BestEffort || saysLimit
-	if !s.phase.isLast() && isEvidence {
+	if s.phase != lastTry && isEvidence {
 		a.Suspect = s.suspicion(e, a.Step == AwaitVerdict)
 	}
 	return a
@@ -68,6 +66,15 @@ func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 	b := &s.blocked
 	b.sign = e.Sign
 	b.retryAfter = e.RetryAfter
+	if !e.SessionIsNew { // a new session must not return to the exits that it has left
+		s.readmit()
+	}
+	if e.Sign.Outcome == site.Failed && s.movedForFailures {
+		// The site itself is in trouble, so no tier does better. The page would otherwise be fetched
+		// through the more expensive tier once the site is back.
+		s.need.Tiers.Floor = 0
+	}
+
 	guesses := s.left(usualTries) - 1
 	switch {
 	case s.Decoration && e.Now.Add(e.RetryAfter).After(s.Deadline):
@@ -87,7 +94,7 @@ func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 
 func (s *State) afterVerdict(e *Event) Action {
 	switch v := e.Verdict; {
-	case s.sessionTier.isInHigherTier(e) && v != blocks.ExitRefused:
+	case s.hasMovedSessionUp(e) && v != blocks.ExitRefused:
 		return stop(stopHigherTierFailed)
 	case v == blocks.Undecided:
 		return stop(stopNoVerdict)
@@ -97,7 +104,7 @@ func (s *State) afterVerdict(e *Event) Action {
 		return stop(stopStrictSession)
 	case s.showsDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
 		return stop(stopDeadHost)
-	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.PausedOnSuspicion, v == blocks.ProbablyOccasional:
+	case v == blocks.ExitRefused, e.pausesExit(), v == blocks.ProbablyOccasional:
 		return s.afterExitsFault(e)
 	case s.explores(e):
 		return s.explore(e)
@@ -115,7 +122,7 @@ func (s *State) afterExitsFault(e *Event) Action {
 	s.tries.charge(freeTries)
 	if e.OnLogin {
 		s.tries.refund(forbiddenTries)
-		b.extra = 0
+		s.need.Tiers.Extra = 0
 	}
 
 	if !e.Now.Before(s.Deadline) || s.left(freeTries) < 0 {
@@ -158,7 +165,7 @@ func (s *State) afterExitsFault(e *Event) Action {
 		rule = retryQuickTryFailed
 		pause = e.restOf(forRecovery.After(e.Strikes - 1))
 	}
-	return Action{Step: Retry, Rule: rule, NotBefore: s.resumeAfter(pause, e.Now)}
+	return retryAt(s.resumeAfter(pause, e.Now), rule)
 }
 
 // afterChance handles a rejection for which chance or the URL is to blame (blocks.Occasional). It
@@ -196,23 +203,23 @@ func (s *State) afterChance(e *Event) Action {
 	mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.HasRetryAfter && e.ExtraTries == 0
 	movesUp := mayBeNetwork && e.HasDearer && left == 1
 	if !movesUp {
-		return Action{Step: Retry, Rule: rule, NotBefore: resume}
+		return retryAt(resume, rule)
 	}
 	if !e.ExitNotCleared {
 		// The exit was not the cause, so the URL counts as forbidden, and gets only one try in the
 		// higher, more expensive tier.
-		b.extra |= policy.Above(e.Tier)
+		s.need.Tiers.Extra |= policy.Above(e.Tier)
 	}
-	return Action{Step: Retry, Rule: retryNetworkMayBeRefused, NotBefore: resume, next: higherTier}
+	return retryAt(resume, s.moveUp(e, retryNetworkMayBeRefused).Rule)
 }
 
 // afterForbidden decides what to do after a refusal for which the URL, rather than the exit, may be
 // to blame.
 func (s *State) afterForbidden(e *Event) Action {
 	b := &s.blocked
-	extra := b.extra.Has(e.Tier)
+	extra := s.need.Tiers.Extra.Has(e.Tier)
 	if e.Verdict == blocks.Forbidden {
-		b.extra |= policy.Above(e.Tier)
+		s.need.Tiers.Extra |= policy.Above(e.Tier)
 		s.tries.charge(forbiddenTries)
 	}
 
@@ -230,13 +237,14 @@ func (s *State) afterForbidden(e *Event) Action {
 	}
 	s.tries.charge(tierTries)
 	s.spend(e)
-	s.wait = exits.NoWait
+	s.need.Wait = exits.NoWait
 
 	left := s.left(usualTries) + excused
 	if left <= 0 || extra {
 		groupMayBeBlocked := e.Verdict == blocks.Unknown && e.Unpromising
-		if groupMayBeBlocked && s.sessionTier.mayMoveUp(e, b.sign, s.Path) {
-			return s.sessionTier.moveUp()
+		if groupMayBeBlocked && s.mayMoveSessionUp(e, b.sign) {
+			s.sessionTier, s.sessionLeft = sessionMovedUp, e.Tier
+			return s.moveUp(e, retrySessionMovesUp)
 		}
 		if extra {
 			return stop(stopForbidden)
@@ -251,8 +259,8 @@ func (s *State) afterForbidden(e *Event) Action {
 	case s.inSession() && s.left(forbiddenTries) > 0:
 		// The session tries again later: another request may soon find a page that shows whether
 		// the exit is refused, and a control request may have got past a rate limit by luck.
-		s.wait = exits.WaitForAny
-		return Action{Step: Retry, Rule: retrySessionKeepsExit, NotBefore: later}
+		s.need.Wait = exits.WaitForAny
+		return retryAt(later, retrySessionKeepsExit)
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
 	// A forbidden URL is no reason to move a session. A logged-in request would only get the login
 	// form through another exit.
@@ -260,16 +268,16 @@ func (s *State) afterForbidden(e *Event) Action {
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		s.tries.refund(tierTries)
 		b.leftWorkingGroup = e.SiteHasWorked && !e.Unpromising
-		return Action{Step: Retry, Rule: retryNetworkMayBeRefused, next: higherTier}
+		return s.moveUp(e, retryNetworkMayBeRefused)
 	case s.left(forbiddenTries) <= 0:
 	// The URL is forbidden through every exit that was worth trying.
 	case e.Verdict == blocks.Unknown && staysInTier:
 		// The rejection may be a rate limit that the control requests have run into too, so the
 		// retry is delayed.
 		if s.left(usualTries) <= 0 {
-			return Action{Step: Retry, Rule: retryExtraTry, NotBefore: later}
+			return retryAt(later, retryExtraTry)
 		}
-		return Action{Step: Retry, Rule: retryMayBeLimit, NotBefore: later}
+		return retryAt(later, retryMayBeLimit)
 	default:
 		return retryBy(retryURLMayBeForbidden)
 	}

@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
@@ -27,8 +28,8 @@ func (s *State) afterDoubtedPage(e *Event) Action {
 	}
 
 	s.noteResponse()
-	s.wait = exits.NoWait
-	s.history.stayAtOrBelow(e.Tier)
+	s.need.Wait = exits.NoWait
+	s.need.Tiers.Dearer = policy.Above(e.Tier)
 	return Action{Step: Retry, Rule: retryDoubtedPage, Passed: true}
 }
 

@@ -44,13 +44,13 @@ func (s *State) isBrief(e *Event) bool {
 
 	// A session that moves to a higher tier pays more for all of its pages, so it is worth finding
 	// out why the session was refused.
-	if s.sessionTier.hasAskedForVerdict() || s.sessionTier.mayMoveUp(e, e.Sign, s.Path) {
+	if s.sessionHasVerdict() || s.mayMoveSessionUp(e, e.Sign) {
 		return false
 	}
 	if e.Kind != Failed || s.inSession() {
 		return e.Kind == Rejected
 	}
-	return e.blame == exits.BlameUnclear || e.blame == exits.BlameSuspected || e.blame == exits.BlameCertificate
+	return e.blame.IsInDoubt()
 }
 
 // briefLimit returns how many tries a request gets in the tier of e if it is only worth a few quick
@@ -81,22 +81,23 @@ func (s *State) tryBriefly(e *Event) Action {
 		s.brief = briefEffort{tier: e.Tier, awaitedFirstPage: s.brief.awaitedFirstPage}
 		s.tries.refund(quickTries)
 	}
-	s.wait = exits.NoWait
+	s.need.Wait = exits.NoWait
 	if e.MadeRoom && e.Effort == breadth.Brief && !s.brief.waitedForRoom {
 		// The proxy may have refused the connection because it was full, so the request gets one
 		// extra try.
 		s.brief.waitedForRoom = true
-		return Action{Step: Retry, Rule: retryProxyWasFull, next: sameExits, NotBefore: e.Now.Add(forLuck.First)}
+		s.readmit()
+		return retryAt(e.Now.Add(forLuck.First), retryProxyWasFull)
 	}
 
 	s.tries.charge(quickTries)
 	if blocks.IsRobots(s.Path) {
 		// robots.txt is often forbidden to everybody, so its rejection does not justify a control
 		// request in a tier that costs more.
-		s.blocked.extra |= policy.Above(e.Tier)
+		s.need.Tiers.Extra |= policy.Above(e.Tier)
 	}
 
-	if s.tries.used(quickTries) < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
+	if s.tries.used(quickTries) < briefLimit(e) && !s.need.Tiers.Extra.Has(e.Tier) {
 		if e.Sign.Final || s.brief.awaitedFirstPage {
 			return retryBy(retryBriefly)
 		}
@@ -108,7 +109,7 @@ func (s *State) tryBriefly(e *Event) Action {
 
 	// A host can refuse a whole network, so a higher tier of proxies may still help.
 	if e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign) {
-		return Action{Step: Retry, Rule: retryNetworkMayBeRefused, next: higherTier}
+		return s.moveUp(e, retryNetworkMayBeRefused)
 	}
 	return stop(stopBriefEffort)
 }
@@ -127,19 +128,15 @@ func (s *State) afterBriefRejection(e *Event) Action {
 		return stop(stopBriefEffort)
 	}
 
-	a.Passed = a.next != sameExits && !keepsExit
+	a.Passed = a.Rule != retryProxyWasFull && !keepsExit
 	return a
 }
 
 func (s *State) afterBriefFailure(e *Event) Action {
-	s.addFailure(e, otherExit, exits.NoWait)
+	s.addFailure(e, exits.NoWait)
+	s.failures.again = e.isWorthRepeating()
 	a := s.tryBriefly(e)
-	switch {
-	case e.isFinal():
-		return stop(stopNotRepeatable)
-	case e.ClientLeft:
-		return stop(stopClientLeft)
-	case e.late && a.Step != giveUp:
+	if e.late && a.Step != giveUp {
 		return stop(stopConnectTime)
 	}
 	return a
@@ -161,7 +158,7 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 // endsBriefEffort reports whether step, which follows e, gives up a request that has had only a
 // brief effort (a few quick tries) and has got no page.
 func (s *State) endsBriefEffort(e *Event, step Step) bool {
-	isJudgedBriefly := s.sessionTier.hasAskedForVerdict() && e.Effort == breadth.Brief
+	isJudgedBriefly := s.sessionHasVerdict() && e.Effort == breadth.Brief
 	wasBrief := s.tries.used(quickTries) > 0 || isJudgedBriefly
 	return wasBrief && step.endsRequest() && e.Kind != Normal
 }
@@ -183,7 +180,7 @@ func (s *State) mayExplore(e *Event) bool {
 	if s.left(exploringTries) <= 0 || !e.Now.Before(s.Deadline) {
 		return false
 	}
-	if s.blocked.extra.Has(e.Tier) || s.blocked.leftWorkingGroup {
+	if s.need.Tiers.Extra.Has(e.Tier) || s.blocked.leftWorkingGroup {
 		// The URL is the likely cause, and each try in this higher tier costs more.
 		return false
 	}
@@ -210,7 +207,7 @@ func (s *State) exploresAfter(e *Event) bool {
 	if !s.inSession() {
 		turnedAway = turnedAway || e.Sign == site.NoConnection
 	}
-	return e.Kind == Failed && turnedAway && !e.isFinal() && !e.ClientLeft && s.mayExplore(e)
+	return e.Kind == Failed && turnedAway && s.mayExplore(e)
 }
 
 // explore retries the request at once through an exit that the site has not rejected yet. It never
@@ -221,6 +218,6 @@ func (s *State) explore(e *Event) Action {
 	if s.left(usualTries) > 2 {
 		s.spend(e)
 	}
-	s.wait = exits.NoWait
+	s.need.Wait = exits.NoWait
 	return retryBy(retryUnseenExit)
 }

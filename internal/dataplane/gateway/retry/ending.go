@@ -20,7 +20,7 @@ func stop(rule Rule) Action { return Action{Step: giveUp, Rule: rule} }
 func (s *State) end(e *Event, a Action) Action {
 	response := s.errorAfter(e)
 	if a.Step == giveUp {
-		s.failures.tunnelTestFor = nil
+		s.endTunnelTest()
 		a = s.reprieve(e, a)
 	}
 
@@ -59,7 +59,7 @@ func (s *State) reprieve(e *Event, a Action) Action {
 		return s.tryLate(e, a)
 	case s.outlastsOutage(e):
 		return s.beginRound(e)
-	case s.sessionTier.isInHigherTier(e) && e.Fault.Progress != transport.Answered:
+	case s.hasMovedSessionUp(e) && e.Fault.Progress != transport.Answered:
 		return s.moveSessionDown()
 	}
 
@@ -77,11 +77,13 @@ func (s *State) reprieve(e *Event, a Action) Action {
 // a paused exit, unless the site has stated a wait.
 func (s *State) beginLastResort(e *Event) Action {
 	s.forgetFailures()
-	s.phase, s.wait = lastResort, exits.NoWait
-	if s.blocked.statedEnd.After(e.Now) {
-		s.phase, s.wait = lastTry, exits.WaitForAny
+	s.phase = lastTry
+	s.need.Tiers.Floor = 0
+	s.need.Exclusions = exits.Exclusions{Unproven: s.need.Exclusions.Unproven}
+	if !s.blocked.statedEnd.After(e.Now) {
+		s.need.LastResort, s.need.Wait = true, exits.NoWait
 	}
-	return Action{Step: LastResort, Rule: retryLastResort, next: allExits, NotBefore: s.blocked.statedEnd}
+	return retryAt(s.blocked.statedEnd, retryLastResort)
 }
 
 // isToldToWaitTooLong reports whether the site has stated a wait that outlasts the request's own.
@@ -95,11 +97,13 @@ func (s *State) canReplay(e *Event) bool { return s.kept && e.Fault.Progress != 
 // errorAfter returns the error that best explains a request which ends after e without a response.
 func (s *State) errorAfter(e *Event) *message.Failure {
 	switch {
+	case s.need.TunnelTest:
+		return s.failures.last
 	case e.isOverBudget():
 		// The exhausted Budget may be why the last try was aborted.
-		return cmp.Or(s.failures.tunnelTestFor, e.Refusal)
+		return e.Refusal
 	case e.cause == nil && s.phase == owingResponse && s.isToldToWaitTooLong(e):
 		return failure.OfRefusal(&exits.Refusal{Reason: exits.Paused, RetryAfter: s.blocked.statedEnd.Sub(e.Now)})
 	}
-	return cmp.Or(s.failures.tunnelTestFor, e.cause, s.failures.last, e.Refusal, failure.NothingFree)
+	return cmp.Or(e.cause, s.failures.last, e.Refusal, failure.NothingFree)
 }

@@ -25,7 +25,7 @@ type Event struct {
 	Advice exits.Advice
 
 	// The fields from here on describe the try. They are set for the kinds Failed, BrokenOff,
-	// Rejected and Judged. For the kind Opened, only Try and Findings are set.
+	// Rejected and Judged.
 	Try *exits.Try
 	exits.Findings
 	Tier policy.Tier
@@ -33,8 +33,6 @@ type Event struct {
 	Listed bool
 	// Rotating says that the try's proxy has many exits.
 	Rotating bool
-	// IPv6 says that the try's exit has an IPv6 address.
-	IPv6 bool
 	// MayReturn says that the URL may be signed for the address of another exit, to which the
 	// request could return: the exit that last served the client's connection, if that exit costs
 	// no more.
@@ -119,15 +117,7 @@ const (
 	// Judged is the event that follows a rejected or failed try once it is clear what the rejection
 	// means, or why the site was unreachable.
 	Judged
-	// HostServes ends the wait for other requests to the same host (the step AwaitFirstPage),
-	// because the host has served a page.
-	HostServes
-	// HostStillFails ends the wait for other requests to the same host (the step AwaitFirstPage),
-	// although the host has served no page.
-	HostStillFails
 )
-
-func (k Kind) isAboutTry() bool { return k != NoExit && k != HostServes && k != HostStillFails }
 
 // Action is what the retry loop does after an Event. It is the result of Decide.
 type Action struct {
@@ -142,10 +132,6 @@ type Action struct {
 	exits.Conclusion
 	// Cause is the error that explains a failed try.
 	Cause *message.Failure
-
-	// next changes the set of exits that the next try may use. It is applied to the request's
-	// history after the current try has been added to that history.
-	next nextExits
 }
 
 // Step is what the retry loop does next.
@@ -160,11 +146,6 @@ const (
 	// Replay gives the client the response of an earlier try, which was held back in memory.
 	Replay
 	Retry
-	// LastResort is one final retry after the other rules have given the request up.
-	LastResort
-	// ChooseAgain looks for an exit again at once, because the request's requirements for an exit
-	// (its Need) have changed.
-	ChooseAgain
 	AwaitVerdict
 	// AwaitFirstPage waits for other requests' tries at the same host to end before the request is
 	// retried.
@@ -175,23 +156,4 @@ const (
 
 func (s Step) endsRequest() bool { return s == Fail || s == Relay || s == Replay }
 
-func (s Step) sendsAgain() bool { return s == Retry || s == LastResort || s == AwaitFirstPage }
-
-// nextExits says how an Action changes the exits from which the next try may choose.
-type nextExits uint8
-
-const (
-	// anyExit leaves the set of usable exits unchanged.
-	anyExit nextExits = iota
-	// sameExits lets further tries use the proxies through which the request has already failed.
-	sameExits
-	// passedExits lets further tries use the proxies through which the request has already been refused.
-	passedExits
-	// allExits lets further tries use the proxies through which the request has already failed or
-	// been refused, and also the lower tiers.
-	allExits
-	// higherTier restricts further tries to the tiers above the tier of the current try.
-	higherTier
-	// lowerTier undoes higherTier, and keeps all further tries out of the higher tiers.
-	lowerTier
-)
+func (s Step) sendsAgain() bool { return s == Retry || s == AwaitFirstPage }

@@ -118,7 +118,7 @@ func (s *State) isWorthLateTry(e *Event) bool {
 // through every exit that it would take.
 func (s *State) blamesURL(rule Rule) bool {
 	if rule == stopNoExit {
-		return s.wait == exits.NoWait
+		return s.need.Wait == exits.NoWait
 	}
 	return rule == stopNoTriesLeft || rule == stopForbidden || rule == stopBriefEffort || rule == retriesAreInVain
 }
@@ -166,11 +166,11 @@ func (s *State) tryLate(e *Event, a Action) Action {
 
 	// A request that has left its tier does not wait for it, because the site may block all its exits.
 	if e.Tier > l.tier {
-		s.wait = exits.NoWait
+		s.need.Wait = exits.NoWait
 	}
-	s.history.returnToLowest()
-	s.history.stayAtOrBelow(l.tier)
-	return Action{Step: Retry, Rule: retryLate, next: passedExits, NotBefore: at}
+	s.need.Tiers.Floor, s.need.Tiers.Dearer = 0, policy.Above(l.tier)
+	s.need.Exclusions.Passed = nil
+	return retryAt(at, retryLate)
 }
 
 // repeatsVerdict reports whether e is a late try that was rejected like the try which got the
@@ -190,7 +190,7 @@ func (r *run) endLateTries(kind Kind) {
 	case l.count > 0:
 		r.search.AddPatience(l.trouble, -r.o.Clock.Since(l.began))
 		if kind == Rejected { // the client gets this try, but the earlier rejections were judged
-			r.search.GiveBack(r.current, r.state.history.Rejections)
+			r.search.GiveBack(r.current)
 		}
 	}
 }

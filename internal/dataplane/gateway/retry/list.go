@@ -64,7 +64,7 @@ func (l *tryList) refund(b bound) {
 func (s *State) classOf(e *Event) gatewayapi.TryClass {
 	// A failure that looks random is blamed on the proxy only if the proxy is known to be flaky.
 	// Until then, that would only be a guess.
-	isProxysFault := e.blame.Certain() || e.Setback.Ordinary && e.Flaky
+	isProxysFault := e.blame.Certain() || e.Ordinary && e.Flaky
 	isHarmlessClose := e.Fault.ClosedWhileIdle() && e.Sign == site.Sign{} && !e.Cut
 	switch {
 	case e.Kind == Failed && (e.Fault.Progress < transport.Sent || isHarmlessClose):

@@ -1,7 +1,7 @@
 // Package retry sends a request until the client can have a response. loop.go has the only loop,
 // and Decide (decide.go) is the pure function that says what follows each try, whether that try has
-// got a response or has failed. A request's State (state.go) has all of its history (history.go),
-// which package exits only reads. The package has no sockets and no locks. The client gets the
+// got a response or has failed. A request's State (state.go) has what the rules remember.
+// The package has no sockets and no locks. The client gets the
 // interim responses of only one try, such as 103 Early Hints.
 package retry
 
@@ -72,11 +72,11 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 
 		r.endTry(event.Kind, next.Cause, next.Conclusion)
 		r.recordRule(event.Kind, &next)
-		if next.Suspect != nil {
-			r.state.history.addRejection(r.current.RejectedTry())
+		if next.Step.endsRequest() || next.Rule == retryLastResort {
+			r.search.GiveBack(r.current)
 		}
-		if givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail; givesUp {
-			r.search.GiveBack(r.current, r.state.history.Rejections)
+		if next.Rule == retryProxyOutage {
+			r.search.Excuse()
 		}
 
 		switch next.Step {
@@ -87,12 +87,11 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		case Fail:
 			r.releaseBody()
 			return nil, next.Response
-		case ChooseAgain:
-			event = r.try(ctx)
 		case AwaitVerdict:
 			event = r.awaitVerdict(ctx)
 		case AwaitFirstPage:
-			event = r.awaitFirstPage(ctx)
+			r.awaitFirstPage(ctx)
+			fallthrough
 		default:
 			event = r.tryAgain(ctx, next.NotBefore)
 		}
@@ -132,8 +131,7 @@ func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
 func (r *run) awaitVerdict(ctx context.Context) Event {
 	r.req.Client.Suspend()
 	began := r.o.Clock.Now()
-	explanation, assessment := r.current.AwaitVerdict(ctx, r.currentNeed(),
-		policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
+	explanation, assessment := r.current.AwaitVerdict(ctx, policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
 	r.req.Record.SetVerdict(&explanation.Diagnosis)
 
 	event := r.event(ctx, Judged)
@@ -143,12 +141,13 @@ func (r *run) awaitVerdict(ctx context.Context) Event {
 	return event
 }
 
-func (r *run) awaitFirstPage(ctx context.Context) Event {
+func (r *run) awaitFirstPage(ctx context.Context) {
 	r.req.Client.Suspend()
-	if r.search.AwaitFirstPage(ctx) {
-		return Event{Kind: HostServes}
+	rule := retryBriefly
+	if r.search.AwaitFirstPage(ctx) { // the exits that this request has tried were not to blame
+		rule, r.state.need.Exclusions = retryHostServes, exits.Exclusions{}
 	}
-	return Event{Kind: HostStillFails}
+	r.req.Record.AddNextRule(string(rule))
 }
 
 func (r *run) tryAgain(ctx context.Context, notBefore time.Time) Event {

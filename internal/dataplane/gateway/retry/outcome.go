@@ -19,7 +19,6 @@ import (
 // report passes the outcome of the last try to package exits, and starts the control requests that
 // exits asks for in return.
 func (r *run) report(o exits.Outcome) exits.Findings {
-	o.Earlier = r.currentNeed()
 	found := r.current.Report(&o)
 	r.startChecks(found.Checks, r.req.Record.Tries()+1) // The try is recorded after its report.
 	return found
@@ -68,16 +67,10 @@ func (r *run) anotherTryMayHelp(page *message.Head) bool {
 // be this exit's address family or its DNS resolver. The resolver is not considered for an
 // inspected request, because the evidence that is collected about the site reveals a bad resolver.
 func (r *run) peerMayHelp(page *message.Head) bool {
-	if r.mayLackRoute() {
+	if r.current.MayLackRoute() {
 		return true
 	}
 	return !r.req.Inspected && transport.IsFailedLookup(page) && r.current.HasPeer()
-}
-
-// mayLackRoute reports whether the last try was the request's first through IPv6, and its tier has
-// an exit with another address family.
-func (r *run) mayLackRoute() bool {
-	return r.state.history.Misrouted == nil && r.current.HasPeerWithIPv4()
 }
 
 // inspect reports the response to an inspected request to package exits, and returns the Event that
@@ -96,7 +89,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 		MayBeDeadLink:    mayBeDeadLink,
 		MayBeUnknownName: !fromSite && t.Response.Status == http.StatusNotFound,
 	})
-	if found.Setback.Ordinary {
+	if found.Ordinary {
 		return r.failedWithErrorPage(ctx, found)
 	}
 
@@ -189,7 +182,7 @@ func (r *run) failed(ctx context.Context) Event {
 func (r *run) explain(ctx context.Context, kind Kind) Event {
 	event, fault := r.event(ctx, kind), r.last.Fault
 	event.Fault = *fault
-	if fault.Sign() == site.NoConnection && r.state.Binding == Unbound && r.mayLackRoute() {
+	if fault.Sign() == site.NoConnection && r.state.Binding == Unbound && r.current.MayLackRoute() {
 		// Most proxies do not say why a connection has failed, so a first failure through IPv6 is
 		// taken for a missing route.
 		event.Fault.Cause = transport.Unroutable
@@ -216,7 +209,7 @@ func (r *run) event(ctx context.Context, kind Kind) Event {
 	return Event{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Try: t,
 		Tier: t.Proxy().Tier, Listed: t.IsListed(), Rotating: t.ExitName() != "",
-		IPv6: t.UsesIPv6(), MadeRoom: r.last.Attempt.MadeRoom,
+		MadeRoom:   r.last.Attempt.MadeRoom,
 		MayReturn:  last != exits.Ref{} && last != t.Ref() && last.Tier <= t.Proxy().Tier,
 		PerRequest: exits.FeeOf(t).Applies(), Paid: exits.FeeOf(t).WasReserved(),
 	}

@@ -15,16 +15,10 @@ import (
 // This file has the rules for proxies with a price per request. Such a vendor retries and changes
 // addresses by itself.
 
-const (
-	// paidResponseTime is the default response timeout for a proxy that charges per request. It is
-	// longer than the vendors' own retries take, because a vendor can bill a request that the
-	// gateway has given up. Bright Data asks for 180 seconds, and Zyte allows 200.
-	paidResponseTime = 210 * time.Second
-	// vendorPause is the pause after a vendor has rejected a single try because of its own limit.
-	// It is also the pause after the vendor's other errors, which can be limits that no rule
-	// recognizes.
-	vendorPause = time.Second
-)
+// paidResponseTime is the default response timeout for a proxy that charges per request. It is longer
+// than the vendors' own retries take, because a vendor can bill a request that the gateway has given
+// up. Bright Data asks for 180 seconds, and Zyte allows 200.
+const paidResponseTime = 210 * time.Second
 
 func perRequestUseOf(req *pipeline.Request) exits.PerRequestUse {
 	switch {
@@ -65,9 +59,9 @@ func (s *State) afterPaidRejection(e *Event) Action {
 	switch {
 	case !s.mayRepeat():
 		return stop(s.whyNotRepeated())
-	case s.sessionTier.isInHigherTier(e):
+	case s.hasMovedSessionUp(e):
 		return s.moveSessionDown()
-	case s.blocked.extra.Has(e.Tier):
+	case s.need.Tiers.Extra.Has(e.Tier):
 		return stop(stopForbidden)
 	case e.Effort == breadth.Single:
 		return stop(stopBriefEffort)
@@ -78,13 +72,18 @@ func (s *State) afterPaidRejection(e *Event) Action {
 	s.noteResponse()
 	a := Action{Step: Retry, Rule: retryPaidRejection, NotBefore: resume, Passed: e.Rotating}
 	if e.HasDearer {
-		a.next = higherTier
+		s.moveUp(e, a.Rule)
 	}
 	return a
+}
+
+// isVendorsLimit reports whether the vendor has turned the try away because of a limit of its own.
+func (e *Event) isVendorsLimit() bool {
+	return e.Fault.Vendor != nil && e.Fault.Vendor.Meaning.IsLimit()
 }
 
 // mayHideVendorsLimit reports whether a paid try has got an error of the vendor that may be a limit
 // which no rule recognizes.
 func (e *Event) mayHideVendorsLimit() bool {
-	return e.Paid && e.Fault.Cause == transport.Explained && !e.isVendorsLimit() && !e.isVendorsRefusal()
+	return e.Paid && e.Fault.Cause == transport.Explained && e.blame != exits.BlameLimit && e.blame != exits.BlameRequest
 }

@@ -3,15 +3,14 @@ package retry
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
 // probeTime is long enough for the operator to mark a proxy as failed after three health probes.
@@ -32,12 +31,9 @@ type proxyOutage struct {
 	rounds int
 	// tries counts the tries of the rounds that have failed.
 	tries int
-	// tiers records which tiers the request could use before the outage. Each round begins with
-	// those tiers, because the page would otherwise be fetched through a higher, more expensive
-	// tier once the outage is over.
-	tiers exits.Tiers
-	// lastMove is the history's last move to a higher tier before the outage.
-	lastMove tierMove
+	// floor is the request's lowest tier before the outage. Each round begins there, because the page
+	// would otherwise be fetched through a more expensive tier once the outage is over.
+	floor policy.Tier
 	// probesEnd is when health probes have shown whether the request's proxies are broken or its host is
 	// dead. It is zero before the first failure that needs them.
 	probesEnd time.Time
@@ -107,7 +103,7 @@ func (s *State) noteOutage(e *Event) {
 		if s.outage.state == roundBegun {
 			s.outage.state = noOutage
 		}
-	case e.NeedsProbe && !e.Setback.Ordinary:
+	case e.NeedsProbe && !e.Ordinary:
 		s.outage.probesEnd = cmp.Or(s.outage.probesEnd, e.Now.Add(probeTime))
 		if e.Now.Before(s.outage.probesEnd) && e.Effort != breadth.Single {
 			s.failRound()
@@ -123,12 +119,11 @@ func (s *State) noteOutage(e *Event) {
 	}
 }
 
-// addLosses records the parallel second tries that have not provided the request's result. If a
-// proxy has failed one of those tries, that counts as an outage too, because the proxy may be back
-// soon.
-func (s *State) addLosses(losses []tries.Loss) {
-	s.history.addLosses(losses)
-	if slices.ContainsFunc(losses, func(l tries.Loss) bool { return l.Dead != nil }) {
+// addDead records the parallel tries whose proxies have accepted no connection. That counts as an
+// outage too, because those proxies may be back soon.
+func (s *State) addDead(dead []*exits.Try) {
+	for _, t := range dead {
+		s.exclude(t, exits.Readmission)
 		s.failRound()
 	}
 }
@@ -141,7 +136,7 @@ func (s *State) failRound() {
 	}
 
 	if s.outage.state == noOutage {
-		s.outage.tiers, s.outage.lastMove = s.history.Tiers, s.history.lastMove
+		s.outage.floor = s.need.Tiers.Floor
 	}
 	s.outage.state = roundFailed
 }
@@ -167,8 +162,8 @@ func (s *State) beginRound(e *Event) Action {
 	o.tries += s.tries.used(failedTries)
 
 	s.tries.refund(failedTries)
-	s.failures, s.wait = failures{last: s.failures.last}, exits.WaitForAny
-	s.history.Tiers, s.history.lastMove = o.tiers, o.lastMove
-	s.history.forgetSuspects()
-	return Action{Step: Retry, Rule: retryProxyOutage, next: sameExits, NotBefore: resume}
+	s.failures, s.need.Wait = failures{last: s.failures.last}, exits.WaitForAny
+	s.need.Tiers.Floor = o.floor
+	s.readmit()
+	return retryAt(resume, retryProxyOutage)
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
 // justReached says that the destination has recently responded through the group of the try.
@@ -113,7 +112,7 @@ func TestProxyOutage_EachRoundBeginsInTheTierFromBeforeTheOutage(t *testing.T) {
 	down := dead.justReached().dearer()
 	turns := playTurns(page, 4, []played{down, down, dead.inTier1()})
 
-	during, after := turns[1].state.Need().Tiers.Floor, turns[2].state.Need().Tiers.Floor
+	during, after := turns[1].state.need.Tiers.Floor, turns[2].state.need.Tiers.Floor
 	if during != 1 || after != 0 {
 		t.Errorf("the lowest tier is %d at the end of a round and %d in the next, want 1 and 0", during, after)
 	}
@@ -122,15 +121,15 @@ func TestProxyOutage_EachRoundBeginsInTheTierFromBeforeTheOutage(t *testing.T) {
 // The first try is silent on an open connection until probes fail its proxy.
 func TestProxyOutage_ReadmitsAProxyThatHasFailedOnlyASecondTry(t *testing.T) {
 	s := playTurns(page, 4, []played{stale})[0].state
-	s.addLosses([]tries.Loss{{Dead: &exits.Try{}}})
+	s.addDead([]*exits.Try{{}})
 
 	s, _ = Decide(s, cut.after(0).Event)
-	if s.Need().Wait != exits.NoWait {
+	if s.need.Wait != exits.NoWait {
 		t.Error("the request waits for the proxies that it has not tried")
 	}
 
 	s, next := Decide(s, noExit.after(0).Event)
-	if need := s.Need(); next.Step != Retry || need.Wait != exits.WaitForAny || len(need.Exclusions.Failed) > 0 {
+	if need := s.need; next.Step != Retry || need.Wait != exits.WaitForAny || len(need.Exclusions.Failed) > 0 {
 		t.Errorf("got the step %v with %+v, want a retry that waits for any proxy", next.Step, need)
 	}
 }
@@ -138,7 +137,7 @@ func TestProxyOutage_ReadmitsAProxyThatHasFailedOnlyASecondTry(t *testing.T) {
 func TestProxyOutage_ReadmitsNoVendorThatHasRefusedTheRequest(t *testing.T) {
 	turns := playTurns(page, 4, []played{vendor(proxyspec.RequestRefused), dead.justReached(), noExit})
 
-	if excluded := turns[2].state.Need().Exclusions.Failed; len(excluded) != 1 || !excluded[0].Final {
+	if excluded := turns[2].state.need.Exclusions.Failed; len(excluded) != 1 || excluded[0].Until != exits.RequestEnds {
 		t.Errorf("the next round excludes %+v, want only the vendor", excluded)
 	}
 }

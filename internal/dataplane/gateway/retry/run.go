@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
@@ -19,8 +20,6 @@ type run struct {
 	req    *pipeline.Request
 	state  State
 	search exits.Search
-	// need is where currentNeed keeps its result, which saves an allocation for each call.
-	need exits.Need
 
 	// last is the request's latest try.
 	last *tries.RoundTrip
@@ -58,17 +57,11 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		Repeatable: r.state.Repeat == Always && req.Reason == send.First,
 	})
 
-	if t := req.Continues; t != nil {
-		r.state.history.continues(t, t.Proxy().Tier, t.Supersede())
+	// While the first part of a body is still arriving, its rest is a second try, and may cost no more.
+	if t := req.Continues; t != nil && r.search.Continue(t) {
+		r.state.need.Tiers.Dearer = policy.Above(t.Proxy().Tier)
 	}
 	return r
-}
-
-// currentNeed returns the requirements for the exit of the request's next try. The result is valid
-// until the next call.
-func (r *run) currentNeed() *exits.Need {
-	r.need = r.state.Need()
-	return &r.need
 }
 
 func pageOf(req *pipeline.Request) exits.Page {

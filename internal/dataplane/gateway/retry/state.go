@@ -8,14 +8,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
 // State is everything that the retry rules remember about a request and its earlier tries.
 type State struct {
 	Request
-	tries       tryList
-	history     history
+	tries tryList
+	// need is what the next try asks of its exit.
+	need        exits.Need
 	phase       phase
 	failures    failures
 	blocked     blockedTries
@@ -34,8 +34,12 @@ type State struct {
 	// slow says that a try has got no response in time. Later tries may take longer, because the
 	// page may just be slow.
 	slow bool
-	// wait says whether the next try waits for an exit. The rule for the last try sets it.
-	wait exits.Wait
+	// sessionLeft is the tier from which the session has moved up.
+	sessionLeft policy.Tier
+	// movedForFailures says that the request has left its last tier because it got no response there.
+	movedForFailures bool
+	// linkIsTested says that steerLink has had its one chance.
+	linkIsTested bool
 }
 
 // phase says what the client gets if no try succeeds.
@@ -51,12 +55,7 @@ const (
 	owingResponse
 	// lastTry means that the client gets whatever the next try brings.
 	lastTry
-	// lastResort is like lastTry, but the try may use any exit, regardless of how the site has
-	// treated that exit.
-	lastResort
 )
-
-func (p phase) isLast() bool { return p >= lastTry }
 
 // failures says what the tries that have failed since a request's last response mean for its next.
 type failures struct {
@@ -67,37 +66,28 @@ type failures struct {
 	again bool
 	// deadline is when the time for the request's failing connections is used up.
 	deadline time.Time
-	// tunnelTestFor, unless it is nil, is the error with which a session's exit has failed. While
-	// it is set, the tries are tunnel tests, which only look for another exit that reaches the
-	// site.
-	tunnelTestFor *message.Failure
 }
 
 func (s *State) forgetFailures() {
-	s.failures, s.wait = failures{}, exits.WaitForAny
+	s.failures, s.need.Wait = failures{}, exits.WaitForAny
 	s.tries.refund(failedTries | cutTries)
 }
 
 // noteResponse records that a rejection is held back from the client. The site has responded, so the
 // earlier failures to reach it no longer count.
 func (s *State) noteResponse() {
-	s.blocked.responded = true
+	s.need.Responded = true
 	s.forgetFailures()
 }
 
 // blockedTries says what the tries of a request that have reached the site mean for its next.
 type blockedTries struct {
-	// responded says that a try has got a response.
-	responded bool
 	// sign says in which way the site has last rejected the request.
 	sign site.Sign
 	// retryAfter is the wait that the site has asked for in its last rejection.
 	retryAfter time.Duration
 	// statedEnd is when that wait ends. It is zero if the site has stated none.
 	statedEnd time.Time
-	// extra is the set of tiers above the tier in which the URL was found to be forbidden. The URL
-	// gets only one try in those tiers, because they cost more.
-	extra policy.Tiers
 	// leftWorkingGroup says that the request has moved to a higher tier from a group of exits that
 	// the site does not refuse in general.
 	leftWorkingGroup bool
@@ -105,52 +95,38 @@ type blockedTries struct {
 
 // NewState returns the state before the first try.
 func NewState(r Request) State {
-	s := State{Request: r, wait: exits.WaitForAny}
+	s := State{Request: r, need: exits.Need{Wait: exits.WaitForAny}}
 	if r.Binding == Pinned {
-		s.phase = lastResort
+		s.phase, s.need.LastResort = lastTry, true
 	}
 	return s
 }
 
-func (s *State) testsTunnel() bool { return s.failures.tunnelTestFor != nil }
+// endTunnelTest ends the search for another exit that reaches the site. That search may have moved to
+// higher tiers, but the session has not.
+func (s *State) endTunnelTest() {
+	if s.need.TunnelTest {
+		s.need.TunnelTest, s.need.Tiers.Floor = false, 0
+	}
+}
 
 // inspected reports whether the gateway classifies the response to the next try. It does not for a
 // tunnel test, which only checks whether another exit reaches the site.
-func (s *State) inspected() bool { return s.Inspected && !s.testsTunnel() }
+func (s *State) inspected() bool { return s.Inspected && !s.need.TunnelTest }
 
 // inSession reports whether the next try belongs to a session. A tunnel test, which only checks
 // whether another exit reaches the site, does not.
 func (s *State) inSession() bool {
 	hasSession := s.Binding == Session || s.Binding == StrictSession
-	return hasSession && !s.testsTunnel()
+	return hasSession && !s.need.TunnelTest
 }
 
-func (s *State) nextTry() tryKind {
-	return tryKind{inspected: s.inspected(), inSession: s.inSession(), tunnelTest: s.testsTunnel()}
-}
-
-// Need returns the requirements for the exit of the next try. The caller must not change the slices
-// in the result.
-func (s *State) Need() exits.Need {
-	need := s.history.Need
-	need.Wait = s.wait
-	need.TunnelTest = s.testsTunnel()
-	need.Responded = s.blocked.responded
-	need.LastResort = s.phase == lastResort
-	need.Returns = s.history.link == linkReturning
-	if s.inspected() {
-		need.Tiers.Extra = s.blocked.extra
-	}
-	return need
-}
-
-// needBeside returns the requirements for the exit of a second try, which runs in parallel with a
-// try in the given tier. losses are the parallel tries that have already ended. A second try is
-// only worth an exit that is available at once and costs the same.
-func (s *State) needBeside(tier policy.Tier, losses []tries.Loss) exits.Need {
+// needBeside returns what a second try asks of its exit, beside a try in the given tier. dead is as in
+// tries.Result. A second try is only worth an exit that is available at once and costs the same.
+func (s *State) needBeside(tier policy.Tier, dead []*exits.Try) exits.Need {
 	racing := *s
-	racing.history.addLosses(losses)
-	need := racing.Need()
+	racing.addDead(dead)
+	need := racing.need
 	need.Wait = exits.NoWait
 	need.Responded = true
 	need.Returns = false
@@ -186,7 +162,7 @@ func (s *State) mayAskPeer() bool { return s.Binding == Unbound && s.tries.used(
 
 // mayResend reports whether the request may be sent again if it gets no whole response.
 func (s *State) mayResend() bool {
-	return s.Repeat == Always && !s.phase.isLast() && s.MaxTries > 1
+	return s.Repeat == Always && s.phase != lastTry && s.MaxTries > 1
 }
 
 // mayRepeat reports whether a rejection may be held back from the client, so that the request can
@@ -199,7 +175,7 @@ func (s *State) whyNotRepeated() Rule {
 	switch {
 	case s.Repeat != Always:
 		return stopNotRepeatable
-	case s.phase.isLast():
+	case s.phase == lastTry:
 		return stopLastTry
 	case s.BestEffort:
 		return stopThirdParty

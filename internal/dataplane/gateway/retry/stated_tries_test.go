@@ -24,7 +24,7 @@ func TestDecide_AStatedMaxTriesBinds(t *testing.T) {
 		broken   = played{Event: Event{Kind: BrokenOff, Fault: transport.Fault{Progress: transport.Sent}}}
 		reset    = fault(transport.Closed, transport.Sent).with(func(e *played) { e.Sign = site.Reset })
 		idle     = fault(transport.Closed, transport.Sent).with(func(e *played) { e.Fault.Reused = true })
-		byChance = reset.with(func(e *played) { e.Setback.Ordinary = true })
+		byChance = reset.with(func(e *played) { e.Ordinary = true })
 		ofFlaky  = func(e played) played { return e.with(func(e *played) { e.Flaky = true }) }
 	)
 

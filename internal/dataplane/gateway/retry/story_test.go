@@ -109,7 +109,7 @@ func (e played) strikes(n int) played { return e.with(func(e *played) { e.Strike
 var (
 	stepNames = map[Step]string{
 		Fail: "fail", Relay: "relay", Replay: "replay", Retry: "retry",
-		LastResort: "last resort", AwaitVerdict: "verdict",
+		AwaitVerdict: "verdict",
 	}
 	blameNames = map[exits.Blame]string{
 		exits.BlameNobody: "nobody", exits.BlameSite: "site", exits.BlameUnclear: "unclear",
@@ -125,6 +125,8 @@ type turn struct {
 	event  Event
 	action Action
 	state  State
+	// floor is the lowest tier before the call.
+	floor policy.Tier
 }
 
 // playTurns passes events to Decide as the loop does.
@@ -142,35 +144,37 @@ func playTurns(r Request, maxTries int, events []played) (turns []turn) {
 			if e.Fault.Progress >= transport.Sent {
 				step = quality.Waiting
 			}
-			e.Setback.Ordinary = e.Setback.Ordinary ||
+			e.Ordinary = e.Ordinary ||
 				e.oftenFails && mayBeChance(&e.Event) && s.mayBlameChance(step, e.Fault.Progress)
 			readAsDeadLink(&e.Event, s.inspected())
 		}
 
 		var a Action
+		floor := s.need.Tiers.Floor
 		s, a = Decide(s, e.Event)
 		if e.Kind == Rejected && a.Step != Relay {
 			s.withheld(!e.tooLarge)
 		}
 
-		turns = append(turns, turn{e.Event, a, s})
+		turns = append(turns, turn{e.Event, a, s, floor})
 		if a.Step == AwaitFirstPage {
-			cause, blame := a.Cause, a.Blame
-			s, a = Decide(s, Event{Kind: HostStillFails})
-			a.Cause, a.Blame = cause, blame
-			turns = append(turns, turn{Event{Kind: HostStillFails}, a, s})
+			a.Step, a.Rule = Retry, retryBriefly
+			turns = append(turns, turn{e.Event, a, s, floor})
 		}
 	}
 	return turns
 }
 
 func (t turn) String() string {
-	a, need := t.action, t.state.Need()
+	a, need := t.action, t.state.need
 	if a.Step == AwaitFirstPage {
 		return "first page"
 	}
 
-	words := stepNames[a.Step]
+	words, isRetry := stepNames[a.Step], a.Step == Retry && a.Rule != retryLastResort
+	if a.Rule == retryLastResort {
+		words = "last resort"
+	}
 	add := func(applies bool, text ...any) {
 		if applies {
 			words += " " + fmt.Sprint(text...)
@@ -181,11 +185,11 @@ func (t turn) String() string {
 	}
 
 	add(a.NotBefore.After(t.event.Now), "in ", a.NotBefore.Sub(t.event.Now))
-	add(a.next == higherTier, "higher")
-	add(a.next == lowerTier, "lower")
-	add(a.Step == Retry && need.TunnelTest, "testing")
-	add(a.Step == Retry && need.Returns, "returning")
-	add(a.Step == Retry && need.Wait == exits.NoWait, "if free")
+	add(isRetry && need.Tiers.Floor > t.floor, "higher")
+	add(a.Rule == retrySessionMovesDown, "lower")
+	add(isRetry && need.TunnelTest, "testing")
+	add(isRetry && need.Returns, "returning")
+	add(isRetry && need.Wait == exits.NoWait, "if free")
 	add(a.Cause != nil, "(", blameNames[a.Blame], ")")
 	add(!hasFittingRule(&a), "under the wrong name ", strconv.Quote(string(a.Rule)))
 	return words
@@ -282,7 +286,7 @@ var (
 	deadHost     = unreachable.with(func(e *played) { e.Sign = site.NoConnection })
 	downSite     = deadHost.with(func(e *played) { e.SiteHasWorked = true })
 	untrusted    = fault(transport.Untrusted, transport.Connected)
-	ordinary     = downSite.with(func(e *played) { e.Setback.Ordinary = true })
+	ordinary     = downSite.with(func(e *played) { e.Ordinary = true })
 	closedSocket = fault(transport.Closed, transport.Connected)
 	badHandshake = fault(transport.HandshakeFailed, transport.Connected)
 	unroutable   = fault(transport.Unroutable, transport.Connected)

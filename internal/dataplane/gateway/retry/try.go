@@ -16,10 +16,10 @@ import (
 
 // try gets an exit, sends the request through it, and returns the outcome as an Event.
 func (r *run) try(ctx context.Context) Event {
-	t, refusal := r.search.Acquire(ctx, r.currentNeed())
+	t, refusal := r.search.Acquire(ctx, &r.state.need)
 	r.req.Record.Moved = cmp.Or(r.search.Moved(), r.req.Record.Moved)
 	r.req.Record.SetExitRule(string(r.search.Reason()))
-	r.req.Returned = r.need.Returns
+	r.req.Returned = r.state.need.Returns
 	if refusal != nil {
 		return r.refused(ctx, refusal)
 	}
@@ -54,11 +54,8 @@ func (r *run) try(ctx context.Context) Event {
 	case r.last.Fault != nil:
 		return r.failed(ctx)
 	case plan.Request.IsTunnel():
-		return Event{
-			Kind:     Opened,
-			Try:      r.current,
-			Findings: r.report(exits.Outcome{Kind: exits.Opened, FromSite: true, Timing: r.last.Timing}),
-		}
+		r.report(exits.Outcome{Kind: exits.Opened, FromSite: true, Timing: r.last.Timing})
+		return Event{Kind: Opened}
 	}
 	return r.responded(ctx)
 }
@@ -80,15 +77,15 @@ func (r *run) refused(ctx context.Context, refusal *exits.Refusal) Event {
 
 // AcquireSecond implements tries.ExitSource. The state does not change while parallel tries are
 // running, so any goroutine may read it.
-func (r *run) AcquireSecond(ctx context.Context, beside []*exits.Try, losses []tries.Loss) *exits.Try {
-	need := r.state.needBeside(beside[0].Proxy().Tier, losses)
+func (r *run) AcquireSecond(ctx context.Context, beside, dead []*exits.Try) *exits.Try {
+	need := r.state.needBeside(beside[0].Proxy().Tier, dead)
 	return r.search.AcquireSecond(ctx, &need, beside)
 }
 
 func (r *run) adopt(t *tries.RoundTrip) {
 	r.last = t
 	r.current = t.Exit
-	if !r.state.testsTunnel() {
+	if !r.state.need.TunnelTest {
 		r.req.LastTry = t.Exit
 	}
 }
@@ -108,7 +105,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	p.MayResend = s.Repeat == Always && s.Binding != Pinned && s.left(statedTries) >= 2
 	p.Attempt.Filter = r.req
 	p.Attempt.Persistence = s.persistence(t.Effort)
-	if s.testsTunnel() {
+	if s.need.TunnelTest {
 		// A tunnel test sends no data of the client. For an inspected site, the TLS handshake must
 		// succeed too.
 		p.Request = &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: r.req.Destination}

@@ -129,35 +129,29 @@ func (r *race) finish(t *RoundTrip) {
 	}
 
 	failed := t.Stopped == NotStopped && t.Fault != nil && t.Fault.Cause != transport.Withheld && !t.Exit.WasCut()
-	var found exits.Findings
+	isDead := failed && t.Fault.Progress == transport.Dialing
+	var checks []*exits.Check
 	var conclusion exits.Conclusion
 	switch {
-	case failed && t.Fault.Progress == transport.Dialing:
-		if !t.Fault.IsBeforeProxy() {
-			conclusion.Blame = exits.BlameProxy
-		}
-		r.addLoss(Loss{Dead: t.Exit})
-	case failed, t.Stopped == Overtaken:
-		found = t.Exit.Report(&exits.Outcome{Kind: exits.Lost, Step: t.Step})
-		r.addLoss(Loss{Setback: found.Setback})
+	case isDead && !t.Fault.IsBeforeProxy():
+		conclusion.Blame = exits.BlameProxy
+	case failed && !isDead, t.Stopped == Overtaken:
+		checks = t.Exit.Report(&exits.Outcome{Kind: exits.Lost, Step: t.Step}).Checks
 	}
 
-	checks := append(found.Checks, t.Exit.End(conclusion)...)
+	checks = append(checks, t.Exit.End(conclusion)...)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.startChecksLocked(checks)
+	if isDead {
+		r.result.Dead = append(r.result.Dead, t.Exit)
+	}
 }
 
 func (r *race) startChecksLocked(checks []*exits.Check) {
 	if controls := r.o.Controls.Start(checks, &r.template); controls != nil {
 		r.result.Controls = append(r.result.Controls, controls)
 	}
-}
-
-func (r *race) addLoss(l Loss) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.result.Losses = append(r.result.Losses, l)
 }
 
 // settle removes the try t from the running tries, and reports whether its response or fault is the

@@ -77,16 +77,8 @@ type Plan struct {
 // goroutine.
 type ExitSource interface {
 	// AcquireSecond returns the exit for a try beside the running tries, or nil. It can block while
-	// the try is queued. losses has the race's losses so far.
-	AcquireSecond(ctx context.Context, beside []*exits.Try, losses []Loss) *exits.Try
-}
-
-// Loss is what further tries should know about a try that has failed or was overtaken. One of its
-// fields is set.
-type Loss struct {
-	Setback exits.Setback
-	// Dead is a try whose proxy has accepted no connection.
-	Dead *exits.Try
+	// the try is queued. dead is Result.Dead so far.
+	AcquireSecond(ctx context.Context, beside, dead []*exits.Try) *exits.Try
 }
 
 // Result is the outcome of the concurrent tries of one request, as Runner.Run returns it.
@@ -96,8 +88,8 @@ type Result struct {
 	Trip *RoundTrip
 	// Others are the remaining tries, which have ended already.
 	Others []*RoundTrip
-	// Losses describes the tries in Others that have failed or were overtaken.
-	Losses []Loss
+	// Dead has the tries in Others whose proxies have accepted no connection.
+	Dead []*exits.Try
 	// Controls lists the control requests that silent tries and those in Others have caused.
 	Controls []*requestlog.Series
 }

@@ -145,16 +145,16 @@ func (s *supervisor) startLocked(ctx context.Context, live []*RoundTrip, why act
 		beside = append(beside, other.Exit)
 	}
 	s.running = append(s.running, t)
-	losses := slices.Clone(s.result.Losses)
-	s.supervised.Go(func() { s.runSecond(ctx, t, beside, losses) })
+	dead := slices.Clone(s.result.Dead)
+	s.supervised.Go(func() { s.runSecond(ctx, t, beside, dead) })
 }
 
-func (s *supervisor) runSecond(ctx context.Context, t *RoundTrip, beside []*exits.Try, losses []Loss) {
+func (s *supervisor) runSecond(ctx context.Context, t *RoundTrip, beside, dead []*exits.Try) {
 	defer s.finish(t)
 	defer failure.Recover(s.o.Log, "a second try")
 
 	t.Fault = &transport.Fault{Progress: transport.Sent} // This fault remains if the try panics.
-	exit := s.plan.Exits.AcquireSecond(ctx, beside, losses)
+	exit := s.plan.Exits.AcquireSecond(ctx, beside, dead)
 	if exit != nil && s.admit(t, exit) {
 		// If a running try has the same exit, reuse no connection, because that exit's HTTP/2
 		// connection may be the silent connection.

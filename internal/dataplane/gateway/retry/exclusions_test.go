@@ -16,7 +16,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
 // script plays the tries of one request through named exits, as the loop does, and describes what
@@ -72,7 +71,6 @@ func keepsFailing(exit string, f transport.Fault) step {
 		for range maxRepeats + 1 {
 			fails(exit, f)(s)
 		}
-		s.state.history.Doubts.Setbacks = nil // they would only lengthen each description
 	}
 }
 
@@ -98,7 +96,7 @@ func rejects(exit string, fits bool, verdict blocks.Verdict, changes ...func(*Ev
 		s.state.withheld(fits)
 		if s.last.Step == AwaitVerdict {
 			e = s.current
-			e.Kind, e.Verdict, e.Rejections = Judged, verdict, s.state.history.Rejections
+			e.Kind, e.Verdict = Judged, verdict
 			s.decide(e, changes)
 		}
 	}
@@ -139,14 +137,7 @@ func (s *script) describe(need *exits.Need) string {
 	list("passed", need.Exclusions.Passed...)
 	list("passed ID", need.Exclusions.PassedIDs...)
 	list("unproven", need.Exclusions.Unproven...)
-	list("suspect", need.Doubts.Suspects...)
-	for _, setback := range need.Doubts.Setbacks {
-		list("setback", setback.Try)
-	}
-
-	list("move to", need.Successor)
-	list("IPv4 after", need.Misrouted)
-	add(need.TunnelTest, "test for %s", s.names[need.Leaving])
+	add(need.TunnelTest, "testing")
 	add(need.Tiers.Floor > 0, "from tier %d", need.Tiers.Floor)
 	for tier := range policy.TopTier {
 		add(need.Tiers.Dearer == policy.Above(tier), "up to tier %d", tier)
@@ -157,14 +148,14 @@ func (s *script) describe(need *exits.Need) string {
 	return strings.Join(parts, ", ")
 }
 
-type historyCase struct {
+type needCase struct {
 	request Request
 	steps   []step
 	// want describes the Need after the last step, or names the step with which the request has ended.
 	want string
 }
 
-func checkHistories(t *testing.T, cases map[string]historyCase) {
+func checkNeeds(t *testing.T, cases map[string]needCase) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			s := newScript(c.request)
@@ -172,7 +163,7 @@ func checkHistories(t *testing.T, cases map[string]historyCase) {
 				play(s)
 			}
 
-			got := s.describe(new(s.state.Need()))
+			got := s.describe(new(s.state.need))
 			if len(c.steps) > 0 && s.last.Step <= Replay {
 				got = stepNames[s.last.Step]
 			}
@@ -199,17 +190,17 @@ func inBroadCrawl(e *Event) { e.Effort = breadth.Brief }
 func unproven(e *Event)     { e.ExitNotCleared = true }
 func ofNewSession(e *Event) { e.SessionIsNew, e.SessionHasBetterExit = true, true }
 
-func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
+func TestNeed_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
 	basis := func(b rules.Basis) func(*Event) { return func(e *Event) { e.Basis = b } }
-	checkHistories(t, map[string]historyCase{
+	checkNeeds(t, map[string]needCase{
 		"a dead proxy":                         {aTunnel, []step{fails("a0", deadProxy)}, "not a0, if free"},
 		"a dead vendor":                        {aTunnel, []step{fails("id0", deadProxy)}, "not id0, if free"},
-		"not a vendor whose single exit fails": {aTunnel, []step{fails("id0", noRoute)}, "suspect id0, if free"},
+		"not a vendor whose single exit fails": {aTunnel, []step{fails("id0", noRoute)}, "if free"},
 		"a failure at a new site lapses": {
-			aPage, []step{fails("a0", noRoute)}, "not a0 until the site works, suspect a0, if free",
+			aPage, []step{fails("a0", noRoute)}, "not a0 until the site works, if free",
 		},
 		"the only proxy is readmitted": {
-			aTunnel, []step{fails("a0", noRoute), findsNone(exits.NoAdvice, 0)}, "suspect a0, if free",
+			aTunnel, []step{fails("a0", noRoute), findsNone(exits.NoAdvice, 0)}, "if free",
 		},
 		"a rejection readmits the failed proxies": {
 			aPage, []step{fails("a0", deadProxy), refuses("b0", blocks.ExitRefused)}, "",
@@ -247,32 +238,21 @@ func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
 			"passed b0, if free",
 		},
 		"a brief effort passes without a verdict": {
-			aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostStillFails})},
+			aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl)},
 			"passed a0, if free",
-		},
-		"until its host serves another request": {
-			aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostServes})},
-			"if free",
 		},
 	})
 }
 
-func TestHistory_RemembersWhatEachKindOfFailureSaysAboutItsExit(t *testing.T) {
-	throughIPv6 := func(e *Event) { e.IPv6 = true }
+func TestNeed_RemembersWhatEachKindOfFailureSaysAboutItsExit(t *testing.T) {
 	lacksControl := func(e *Event) { e.LacksControl = true }
 	full := func(e *Event) { e.MadeRoom = true }
-	checkHistories(t, map[string]historyCase{
+	checkNeeds(t, map[string]needCase{
 		"a vendor without a route is left as a whole": {
-			aTunnel, []step{fails("id0", unroutable.Fault)}, "not id0, IPv4 after id0",
-		},
-		"a vague refusal through IPv6 asks for IPv4": {
-			aTunnel, []step{fails("a0", noRoute, throughIPv6)}, "not a0, suspect a0, IPv4 after a0, if free",
-		},
-		"a dead proxy with IPv6 does not": {
-			aTunnel, []step{fails("a0", deadProxy, throughIPv6)}, "not a0, if free",
+			aTunnel, []step{fails("id0", unroutable.Fault)}, "not id0",
 		},
 		"a failure at a site that works does not lapse": {
-			aPage, []step{fails("a0", forbiddenHost.Fault, atKnownSite)}, "not a0, suspect a0, if free",
+			aPage, []step{fails("a0", forbiddenHost.Fault, atKnownSite)}, "not a0, if free",
 		},
 		"a presumed limit readmits the passed proxies": {
 			aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.PausedOnSuspicion)}, "",
@@ -298,22 +278,22 @@ func TestHistory_RemembersWhatEachKindOfFailureSaysAboutItsExit(t *testing.T) {
 	})
 }
 
-func TestHistory_MovesASessionOnlyWhenThatCanHelp(t *testing.T) {
-	checkHistories(t, map[string]historyCase{
-		"one refusal excludes nothing": {aSessionTunnel, []step{fails("a0", noRoute)}, "setback a0"},
+func TestNeed_MovesASessionOnlyWhenThatCanHelp(t *testing.T) {
+	checkNeeds(t, map[string]needCase{
+		"one refusal excludes nothing": {aSessionTunnel, []step{fails("a0", noRoute)}, ""},
 		"a dead proxy is left": {
 			aSessionTunnel, []step{keepsFailing("a0", deadProxy)}, "not a0, if free",
 		},
 		"an unreachable site is tested elsewhere": {
-			aSessionTunnel, []step{keepsFailing("a0", noRoute)}, "not a0, suspect a0, test for a0, if free",
+			aSessionTunnel, []step{keepsFailing("a0", noRoute)}, "not a0, testing, if free",
 		},
 		"a failed test does not change what is left": {
 			aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy)},
-			"not a0, not b0, suspect a0, test for a0, if free",
+			"not a0, not b0, testing, if free",
 		},
-		"a passed test names the successor": {
+		"a passed test ends the testing": {
 			aSessionTunnel, []step{keepsFailing("a0", noRoute), opens("b0")},
-			"not a0, suspect a0, move to b0, if free",
+			"not a0, if free",
 		},
 		"a session stays for a forbidden URL": {
 			aSessionPage, []step{refuses("a0", blocks.Forbidden, ofNewSession)}, "",
@@ -338,11 +318,11 @@ func TestHistory_MovesASessionOnlyWhenThatCanHelp(t *testing.T) {
 	})
 }
 
-func TestHistory_MovesBetweenTiers(t *testing.T) {
+func TestNeed_MovesBetweenTiers(t *testing.T) {
 	blockedGroup := func(e *Event) { e.Unpromising, e.SessionIsNew, e.SessionHasDearerExit = true, true, true }
 	fourRefusals := slices.Repeat([]step{refuses("a0", blocks.Unknown, blockedGroup)}, 4)
 	twoFailures := []step{fails("a0", deadProxy, withDearer), fails("b0", deadProxy, withDearer)}
-	checkHistories(t, map[string]historyCase{
+	checkNeeds(t, map[string]needCase{
 		"two failures move up": {aTunnel, twoFailures, "not a0, not b0, from tier 1, if free"},
 		"unless there is no higher tier": {
 			aTunnel, []step{fails("a0", deadProxy), fails("b0", deadProxy)}, "not a0, not b0, if free",
@@ -356,11 +336,11 @@ func TestHistory_MovesBetweenTiers(t *testing.T) {
 		"a tunnel test moves up alone": {
 			aSessionTunnel,
 			[]step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer), opens("c1")},
-			"not a0, not b0, suspect a0, move to c1, if free",
+			"not a0, not b0, if free",
 		},
 		"and stays there while it lasts": {
 			aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer)},
-			"not a0, not b0, suspect a0, test for a0, from tier 1, if free",
+			"not a0, not b0, testing, from tier 1, if free",
 		},
 		"a new session tries a higher tier": {aSessionPage, fourRefusals, "from tier 1, if free"},
 		"and returns for good": {
@@ -369,7 +349,7 @@ func TestHistory_MovesBetweenTiers(t *testing.T) {
 	})
 }
 
-func TestHistory_HasOneLastResort(t *testing.T) {
+func TestNeed_HasOneLastResort(t *testing.T) {
 	tooLarge := []step{
 		findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Unknown, unproven),
 		findsNone(exits.NoAdvice, 0),
@@ -378,7 +358,7 @@ func TestHistory_HasOneLastResort(t *testing.T) {
 	finalLink := func(e *Event) { e.MayReturn, e.Final = true, true }
 	twoStated := Request{Inspected: true, Repeat: Always, MaxTries: 2, StatesMaxTries: true}
 	unexplained := func(e *Event) { e.Unexplained = 1 }
-	checkHistories(t, map[string]historyCase{
+	checkNeeds(t, map[string]needCase{
 		"a response that fits needs none": {
 			aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.NoAdvice, 0)}, "replay",
 		},
@@ -406,17 +386,16 @@ func TestHistory_HasOneLastResort(t *testing.T) {
 	})
 }
 
-func TestHistory_ASecondTryHeedsItsRaceAndLeavesTheRequestAsItIs(t *testing.T) {
+func TestNeed_ASecondTryHeedsItsRaceAndLeavesTheRequestAsItIs(t *testing.T) {
 	s := newScript(aPage)
 	fails("a1", deadProxy)(s)
-	before := s.describe(new(s.state.Need()))
-	losses := []tries.Loss{{Dead: s.through("b1").Try}, {Setback: exits.Setback{Try: s.through("c1").Try}}}
+	before := s.describe(new(s.state.need))
 
-	got := s.describe(new(s.state.needBeside(1, losses)))
-	if want := "not a1, not b1, setback c1, from tier 1, up to tier 1, if free"; got != want {
+	got := s.describe(new(s.state.needBeside(1, []*exits.Try{s.through("b1").Try})))
+	if want := "not a1, not b1, from tier 1, up to tier 1, if free"; got != want {
 		t.Errorf("the second try needs %q, want %q", got, want)
 	}
-	if after := s.describe(new(s.state.Need())); after != before {
+	if after := s.describe(new(s.state.need)); after != before {
 		t.Errorf("the request needed %q, and now needs %q", before, after)
 	}
 }
