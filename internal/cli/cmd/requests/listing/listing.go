@@ -134,6 +134,18 @@ func (p *Printer) describe(b *strings.Builder, r client.RecentRequest) {
 	for i, try := range r.Tries {
 		writePhrases(b, fmt.Sprintf("  %d. ", r.OmittedTries+i+1), tryPhrases(try, r.Tries))
 	}
+	writePhrases(b, "  ", endingPhrases(r))
+}
+
+// endingPhrases names the rules that have given a request up.
+func endingPhrases(r client.RecentRequest) []string {
+	switch {
+	case r.StopRule == "":
+		return nil
+	case r.ExitRule == "":
+		return []string{"ended by " + r.StopRule}
+	}
+	return []string{"ended by " + r.StopRule, "after " + r.ExitRule}
 }
 
 // requestPhrases leaves out what the last try says too.

@@ -18,11 +18,12 @@ func TestRequests_Text(t *testing.T) {
 			Time: now.Add(-4 * time.Hour), DurationMillis: 30_000, WaitMillis: 30_000,
 			Principal: "default", Method: "CONNECT", Host: "shop.example",
 			RequestEnding: client.RequestEnding{Result: "failed", Status: 503, Error: "no_proxy"},
+			StopRule:      "Stop/no-exit", ExitRule: "Exit/is-paused",
 		},
 		{
 			Time: now, DurationMillis: 1487, WaitMillis: 1400, Principal: "team", Session: "cart",
 			Moved: "rejected", Method: "GET", Host: "shop.example", Path: "/é\x1b[2J\u009b\u202e",
-			RequestEnding: ok, OmittedTries: 1,
+			RequestEnding: ok, OmittedTries: 1, ExitRule: "Exit/site-is-paced",
 			Tries: []client.RecentTry{
 				{
 					Proxy:         "default/own-x7k2p",
@@ -34,7 +35,7 @@ func TestRequests_Text(t *testing.T) {
 		},
 		{
 			Time: now, DurationMillis: 9, Principal: "default", Method: "GET",
-			Host: "shop.example", Path: "/admin", RequestEnding: refused,
+			Host: "shop.example", Path: "/admin", RequestEnding: refused, StopRule: "Stop/url-is-forbidden",
 			Tries: []client.RecentTry{
 				{Proxy: "default/a", RequestEnding: refused, Verdict: "paused"},
 				{Proxy: "default/b", RequestEnding: refused, Verdict: "forbidden"},
@@ -47,6 +48,7 @@ func TestRequests_Text(t *testing.T) {
 2030-01-01
 23:04:05  failed 503        30.0s    0ms  CONNECT shop.example
   error no_proxy
+  ended by Stop/no-exit, after Exit/is-paused
 2030-01-02
 03:04:05  ok 200             1.4s   87ms  GET shop.example/é%1B[2J%C2%9B%E2%80%AE
   principal team, session cart, moved to another exit (rejected),
@@ -58,6 +60,7 @@ func TestRequests_Text(t *testing.T) {
   1. default/a: banned 403, the exit is paused until a test works
   2. default/b: forbidden 403, the site forbids this URL
   3. default/c: forbidden 403
+  ended by Stop/url-is-forbidden
 `
 	var out strings.Builder
 	p := NewPrinter(&out, nil, "", now)
