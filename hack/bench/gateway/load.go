@@ -15,25 +15,22 @@ const (
 	page    = 2 << 10
 )
 
-// workloads are the loads without inspection. Each run function returns how many connections, requests
-// or MiB it has completed. The target applies to the gateway's CPU time divided by Squid's.
-var workloads = []struct {
-	name   string
-	target target
-	run    func(context.Context, client) (int, error)
-}{
-	{"connect", target{bound: 0.95, goal: 0.9}, func(ctx context.Context, c client) (int, error) {
-		const each = 150
-		return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
-	}},
-	{"plain", target{bound: 0.62, goal: 0.5}, func(ctx context.Context, c client) (int, error) {
-		const each = 500
-		return clients * each, harness.Each(ctx, clients, clients, func(int) error { return c.fetchPlain(ctx, each, func(int) string { return c.authorization }) })
-	}},
-	{"bulk", target{bound: 0.4}, func(ctx context.Context, c client) (int, error) {
-		const tunnels, mib = 4, 256
-		return tunnels * mib, harness.Each(ctx, tunnels, tunnels, func(int) error { return c.fetchInTunnel(ctx, mib<<20) })
-	}},
+// uninspectedWorkload returns how many connections, requests or MiB it has completed.
+type uninspectedWorkload func(context.Context, client) (int, error)
+
+func newTunnels(ctx context.Context, c client) (int, error) {
+	const each = 150
+	return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
+}
+
+func plainRequests(ctx context.Context, c client) (int, error) {
+	const each = 500
+	return clients * each, harness.Each(ctx, clients, clients, func(int) error { return c.fetchPlain(ctx, each, func(int) string { return c.authorization }) })
+}
+
+func bulkTransfers(ctx context.Context, c client) (int, error) {
+	const tunnels, mib = 4, 256
+	return tunnels * mib, harness.Each(ctx, tunnels, tunnels, func(int) error { return c.fetchInTunnel(ctx, mib<<20) })
 }
 
 type client struct {

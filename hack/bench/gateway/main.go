@@ -33,10 +33,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,7 +49,7 @@ var (
 	onlyInspected = flag.Bool("inspected", false, "measure only inspected traffic")
 	onlyDistant   = flag.Bool("distant", false, "measure only the tunnels through a distant proxy")
 	onlyMirrored  = flag.Bool("mirrored", false, "measure only HTTP/2 and mirrored connections")
-	onlyRow       = flag.String("row", "", "measure only the row of -inspected or -mirrored with this `name`")
+	onlyRow       = flag.String("row", "", "measure only the row with this `name`")
 )
 
 func main() {
@@ -117,14 +117,13 @@ type row struct {
 }
 
 func selectedRows() ([]row, error) {
-	plain := row{"plain", steps{step.cpu, step.latency, step.idle, step.sessions, step.pick}, figures()}
 	distant := row{"distant", steps{step.distant}, distantFigures()}
-	inspecting := append(inspectedRows(), mirroredRows()...)
+	all := slices.Concat(uninspectedRows(), []row{distant}, inspectedRows(), mirroredRows())
 
 	switch {
 	case *onlyRow != "":
 		var names []string
-		for _, r := range inspecting {
+		for _, r := range all {
 			if r.name == *onlyRow {
 				return []row{r}, nil
 			}
@@ -138,45 +137,57 @@ func selectedRows() ([]row, error) {
 	case *onlyMirrored:
 		return mirroredRows(), nil
 	}
-	return append([]row{plain, distant}, inspecting...), nil
+	return all, nil
 }
 
-func figures() (all []harness.Figure) {
-	for _, load := range workloads {
-		for _, name := range []string{"gateway", "squid", "haproxy"} {
-			all = append(all, harness.Unbounded(name+"_"+load.name+"_cpu_micros", "CPU time per connection, request or MiB"))
-		}
-		all = append(all, load.target.figure("gateway_"+load.name+"_ratio_to_squid", "the gateway's CPU time ÷ Squid's"))
+func uninspectedRows() []row {
+	plain := workloadRow("plain", target{bound: 0.62, goal: 0.5}, plainRequests)
+	plain.steps = append(plain.steps, step.recent)
+	plain.figures = append(plain.figures,
+		harness.AtMost("gateway_recent_cpu_share", 0.05, "time to keep a recent request ÷ the gateway's CPU time for a plain request"))
+
+	return []row{
+		workloadRow("connect", target{bound: 0.95, goal: 0.9}, newTunnels),
+		plain,
+		workloadRow("bulk", target{bound: 0.4}, bulkTransfers),
+		{"latency", steps{step.latency}, []harness.Figure{
+			harness.Unbounded("gateway_added_p99_micros", "what the gateway adds to the 99th percentile of a new tunnel"),
+		}},
+		{"memory", steps{step.idle, step.sessions}, []harness.Figure{
+			harness.AtMost("gateway_idle_tunnel_kib", 16, "resident memory per idle tunnel"),
+			harness.Unbounded("squid_idle_tunnel_kib", "the same for Squid"),
+			harness.Unbounded("haproxy_idle_tunnel_kib", "the same for HAProxy"),
+			harness.Unbounded("gateway_20000_sessions_resident_mib", "resident memory with 20,000 sessions"),
+		}},
+		{"pick", steps{step.pick}, []harness.Figure{
+			harness.Unbounded("gateway_pick_nanos", "time to admit a connection and pick one of 10 proxies"),
+			harness.AtMost("gateway_pick_growth", 1.5, "the same with 10,000 proxies ÷ with 10"),
+		}},
 	}
-	return append(all,
-		harness.Unbounded("gateway_added_p99_micros", "what the gateway adds to the 99th percentile of a new tunnel"),
-		harness.AtMost("gateway_idle_tunnel_kib", 16, "resident memory per idle tunnel"),
-		harness.Unbounded("squid_idle_tunnel_kib", "the same for Squid"),
-		harness.Unbounded("haproxy_idle_tunnel_kib", "the same for HAProxy"),
-		harness.Unbounded("gateway_20000_sessions_resident_mib", "resident memory with 20,000 sessions"),
-		harness.Unbounded("gateway_pick_nanos", "time to admit a connection and pick one of 10 proxies"),
-		harness.AtMost("gateway_pick_growth", 1.5, "the same with 10,000 proxies ÷ with 10"),
-		harness.AtMost("gateway_recent_cpu_share", 0.05, "time to keep a recent request ÷ the gateway's CPU time in its cheapest workload"),
-	)
 }
 
-func (s step) cpu(ctx context.Context) error {
+// workloadRow applies the target to the gateway's CPU time divided by Squid's.
+func workloadRow(name string, t target, load uninspectedWorkload) row {
+	r := row{name: name, steps: steps{func(s step, ctx context.Context) error { return s.cpu(ctx, name, load) }}}
+	for _, program := range []string{"gateway", "squid", "haproxy"} {
+		r.figures = append(r.figures, harness.Unbounded(program+"_"+name+"_cpu_micros", "CPU time per connection, request or MiB"))
+	}
+	r.figures = append(r.figures, t.figure("gateway_"+name+"_ratio_to_squid", "the gateway's CPU time ÷ Squid's"))
+	return r
+}
+
+func (s step) cpu(ctx context.Context, row string, load uninspectedWorkload) error {
 	programs, err := s.startAll(ctx)
 	if err != nil {
 		return err
 	}
 
 	s.rounds *= 3 // These ratios are close to their bounds, so their medians must vary less.
-	for _, load := range workloads {
-		all, err := s.compare(load.name, programs, func(p *program) (int, error) { return load.run(ctx, p.client) })
-		if err != nil {
-			return err
-		}
-		for _, micros := range all {
-			s.f.Add("gateway_"+load.name+"_ratio_to_squid", micros["gateway"]/micros["squid"])
-		}
+	all, err := s.compare(row, programs, func(p *program) (int, error) { return load(ctx, p.client) })
+	for _, micros := range all {
+		s.f.Add("gateway_"+row+"_ratio_to_squid", micros["gateway"]/micros["squid"])
 	}
-	return nil
+	return err
 }
 
 // compare records the CPU time per unit of a workload, and returns it by round and program. The
@@ -267,37 +278,40 @@ func (s step) sessions(ctx context.Context) error {
 	return err
 }
 
-// pick runs Go benchmarks, because the picker and the buffer of recent requests cannot be reached
-// from outside without sockets.
 func (s step) pick(ctx context.Context) error {
+	return s.goBenchmark(ctx, "Pick", 2, func(nanos []float64) {
+		s.f.Add("gateway_pick_nanos", nanos[0])
+		s.f.Add("gateway_pick_growth", nanos[1]/nanos[0])
+	})
+}
+
+// recent needs the CPU time of a plain request, which is the gateway's cheapest workload.
+func (s step) recent(ctx context.Context) error {
+	return s.goBenchmark(ctx, "Remember", 1, func(nanos []float64) {
+		s.f.Add("gateway_recent_cpu_share", nanos[0]/1000/s.f.Median("gateway_plain_cpu_micros"))
+	})
+}
+
+// goBenchmark runs a Go benchmark of package gateway, and calls record with the times of its cases
+// in each round. The picker and the buffer of recent requests cannot be reached from outside
+// without sockets.
+func (s step) goBenchmark(ctx context.Context, name string, cases int, record func(nanos []float64)) error {
 	binary := s.sandbox.File("gateway.test")
 	if out, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "-c", "-o", binary, "./internal/dataplane/gateway").CombinedOutput(); err != nil {
 		return fmt.Errorf("go test -c: %w\n%s", err, out)
 	}
 
-	for range 3 * *rounds {
-		out, err := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench=Pick|Remember", "-test.benchtime=200000x", "-test.cpu=1").CombinedOutput()
-		found := regexp.MustCompile(`([\d.]+) ns/op`).FindAllStringSubmatch(string(out), -1)
-		if err != nil || len(found) != 3 {
-			return fmt.Errorf("the benchmarks of picks and recent requests failed:\n%s", out)
+	for range 3 * s.rounds {
+		out, err := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench="+name, "-test.benchtime=200000x", "-test.cpu=1").CombinedOutput()
+		var nanos []float64
+		for _, found := range regexp.MustCompile(`([\d.]+) ns/op`).FindAllStringSubmatch(string(out), -1) {
+			value, _ := strconv.ParseFloat(found[1], 64)
+			nanos = append(nanos, value)
 		}
-
-		few, _ := strconv.ParseFloat(found[0][1], 64)
-		many, _ := strconv.ParseFloat(found[1][1], 64)
-		s.f.Add("gateway_pick_nanos", few)
-		s.f.Add("gateway_pick_growth", many/few)
-		remember, _ := strconv.ParseFloat(found[2][1], 64)
-		s.f.Add("gateway_recent_cpu_share", remember/1000/s.cheapestMicros())
+		if err != nil || len(nanos) != cases {
+			return fmt.Errorf("the benchmark %s has failed:\n%s", name, out)
+		}
+		record(nanos)
 	}
 	return nil
-}
-
-// cheapestMicros returns the gateway's lowest CPU time per unit among the workloads. step.cpu must
-// have run before.
-func (s step) cheapestMicros() float64 {
-	least := math.Inf(1)
-	for _, load := range workloads {
-		least = min(least, s.f.Median("gateway_"+load.name+"_cpu_micros"))
-	}
-	return least
 }
