@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -265,6 +266,9 @@ func (c *conn) Left() bool {
 	}
 	return c.socket.PeerClosed()
 }
+
+// Socket returns the socket that Left tests, so that a waiting request can watch it.
+func (c *conn) Socket() syscall.RawConn { return c.socket.Socket() }
 
 // Aborted implements message.Client.
 func (c *conn) Aborted() *message.Failure {

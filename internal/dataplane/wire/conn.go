@@ -277,26 +277,21 @@ func (c *Conn) Quiet() bool {
 		return c.buf == nil && errors.Is(err, errNoData) && c.transport.below.Quiet()
 	}
 
-	tcp, ok := c.socket().(*net.TCPConn)
-	if c.buf != nil || !ok {
-		return c.buf == nil
-	}
-
-	raw, err := tcp.SyscallConn()
-	quiet := false
-	return err == nil && raw.Control(func(fd uintptr) { quiet = peek(fd) == syscall.EAGAIN }) == nil && quiet
+	return c.buf == nil && !c.testSocket(hasNews)
 }
+
+func hasNews(fd uintptr) bool { return peek(fd) != syscall.EAGAIN }
 
 // PeerClosed reports without blocking whether the peer has closed or reset the connection. Any
 // goroutine may call it.
-func (c *Conn) PeerClosed() bool { return c.peerLeft(hungUp) }
+func (c *Conn) PeerClosed() bool { return c.testSocket(hungUp) }
 
 // PeerClosedTLS is PeerClosed for a connection that carries TLS, and on which no data is expected.
 // It also sees a peer that has only sent its closing alert. Python's asyncio then keeps the socket
 // open until the alert is answered.
 func (c *Conn) PeerClosedTLS() bool {
-	return c.peerLeft(func(fd uintptr) bool {
-		if peek(fd) == syscall.EAGAIN { // the usual case needs only this one system call
+	return c.testSocket(func(fd uintptr) bool {
+		if !hasNews(fd) { // the usual case needs only this one system call
 			return false
 		}
 		var arrived [96]byte
@@ -314,33 +309,44 @@ func isAlert(data []byte) bool {
 	return data[0] == alert || data[0] == encrypted && data[4] == encryptedAlertBytes
 }
 
-func (c *Conn) peerLeft(hasLeft func(fd uintptr) bool) bool {
-	raw := c.raw
+// Socket returns the TCP socket below any TLS, or nil if there is none.
+func (c *Conn) Socket() syscall.RawConn {
+	if c.raw != nil {
+		return c.raw
+	}
+	tcp, ok := c.socket().(*net.TCPConn)
+	if !ok {
+		return nil
+	}
+	raw, _ := tcp.SyscallConn() // it fails only for a nil connection
+	return raw
+}
+
+// testSocket returns the result of holds for the socket. It returns true for a closed socket, and false
+// for a connection without one.
+func (c *Conn) testSocket(holds func(fd uintptr) bool) bool {
+	raw := c.Socket()
 	if raw == nil {
-		tcp, ok := c.socket().(*net.TCPConn)
-		if !ok {
-			return false
-		}
-		raw, _ = tcp.SyscallConn() // it fails only for a nil connection
+		return false
 	}
 
 	test, _ := socketTests.Get().(*socketTest)
 	defer socketTests.Put(test)
-	test.hasLeft = hasLeft
+	test.holds = holds
 	return raw.Control(test.run) != nil || test.result
 }
 
-// socketTest is a callback of syscall.RawConn with its result. It is reused, because the client of
-// each waiting request is tested four times a second.
+// socketTest is a callback of syscall.RawConn with its result. It is reused, because each request
+// tests an idle connection.
 type socketTest struct {
-	hasLeft func(fd uintptr) bool
-	run     func(fd uintptr)
-	result  bool
+	holds  func(fd uintptr) bool
+	run    func(fd uintptr)
+	result bool
 }
 
 var socketTests = sync.Pool{New: func() any {
 	t := &socketTest{}
-	t.run = func(fd uintptr) { t.result = t.hasLeft(fd) }
+	t.run = func(fd uintptr) { t.result = t.holds(fd) }
 	return t
 }}
 

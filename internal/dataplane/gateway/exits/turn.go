@@ -99,6 +99,7 @@ func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 // awaitQueue waits in a pacing queue, and notes the reason unless the turn comes at once.
 func (s *Search) awaitQueue(ctx context.Context, reason Reason, r *pacing.Request) pacing.Turn {
 	r.GivesUp = func() bool { return s.m.delaysStop(s.request.Received) }
+	r.Causes = s.causesToGiveUp()
 	began := s.m.o.Clock.Now()
 	turn := s.m.o.Pacing.Await(ctx, r, s.request.Peer.Left)
 	s.noteWait(reason, began)

@@ -204,7 +204,12 @@ func (s *Search) stopWaiting() {
 // woken. It also returns once keepsWaiting would report false.
 func (s *Search) sleep(ctx context.Context, woken <-chan struct{}, until time.Time) bool {
 	m, peer, received := s.m, s.request.Peer, s.request.Received
-	return m.poller.Wait(ctx, woken, until, func() bool { return peer.Left() || m.delaysStop(received) })
+	givesUp := func() bool { return peer.Left() || m.delaysStop(received) }
+	return m.poller.Wait(ctx, woken, until, s.causesToGiveUp(), givesUp)
+}
+
+func (s *Search) causesToGiveUp() timing.Causes {
+	return timing.Causes{Client: s.request.Peer, Stopping: s.m.o.ClientStopping}
 }
 
 // keepsWaiting is called while the request waits, and reports whether its client still wants it to wait.

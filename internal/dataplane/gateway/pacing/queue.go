@@ -146,6 +146,8 @@ type Request struct {
 	// is still there. It can be nil. Like the argument left of Await, it is also called from other
 	// goroutines, and must neither block nor call the Queue.
 	GivesUp func() bool
+	// Causes is what can change the results of GivesUp and of the argument left of Await.
+	Causes timing.Causes
 }
 
 // Turn is the outcome of a request's wait in the queue.
@@ -217,7 +219,7 @@ func (q *Queue) Await(ctx context.Context, r *Request, left func() bool) Turn {
 	givesUp := func() bool { return r.GivesUp != nil && r.GivesUp() }
 	leaves := func() bool { return left() || givesUp() }
 	for waiting := true; waiting; {
-		patient := q.poller.Wait(ctx, k.done, giveUp, leaves) && !givesUp()
+		patient := q.poller.Wait(ctx, k.done, giveUp, r.Causes, leaves) && !givesUp()
 		waiting = q.stillQueued(k, patient, left())
 	}
 

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"sync"
+	"syscall"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -24,16 +25,38 @@ type Poller struct {
 	mu sync.Mutex
 	// waiters lists the waiting requests in the order in which they are due to be polled.
 	waiters list.List
+	sockets sockets
 	running bool
 }
 
+// Causes names all that can make a waiting request give up, so that a Poller need not ask the
+// request while none of it happens. With the zero value, the request is asked in each poll.
+type Causes struct {
+	// Client is the request's client. It counts only if it is a SocketClient.
+	Client any
+	// Stopping, unless it is nil, reports whether the clients are shutting down. It must not block.
+	Stopping func() bool
+}
+
+// SocketClient is a client that leaves only by sending data on its socket or by closing it.
+type SocketClient interface {
+	// Socket returns that socket, or nil if the connection has none.
+	Socket() syscall.RawConn
+}
+
 type waiter struct {
+	Causes
 	givesUp  func() bool
 	deadline time.Time
 	// due is when the waiter is polled next.
 	due time.Time
 	// released is closed when the Poller takes the waiter out of its list.
 	released chan struct{}
+	// isWatched says that Poller.sockets has the client's socket, under descriptor.
+	isWatched  bool
+	descriptor int32
+	// isQuiet says that nothing has happened on the watched socket since givesUp was last called.
+	isQuiet bool
 }
 
 // NewPoller returns a Poller without waiters.
@@ -41,14 +64,16 @@ func NewPoller(c clock.Clock) *Poller { return &Poller{clock: c, emptied: NewSig
 
 // Wait is like the package's function Wait, but does not return after the interval Recheck. Unless
 // it is woken or ctx ends, it blocks until givesUp reports true or the deadline is near. givesUp is
-// called on another goroutine, at least once in each interval Recheck, and never after Wait has
-// returned. It must not block.
-func (p *Poller) Wait(ctx context.Context, woken <-chan struct{}, deadline time.Time, givesUp func() bool) bool {
+// called on another goroutine, within the interval Recheck after any of the causes, and never after
+// Wait has returned. It must not block.
+func (p *Poller) Wait(
+	ctx context.Context, woken <-chan struct{}, deadline time.Time, causes Causes, givesUp func() bool,
+) bool {
 	if -p.clock.Since(deadline) <= Recheck {
 		return Wait(ctx, p.clock, woken, deadline)
 	}
 
-	w := &waiter{givesUp: givesUp, deadline: deadline, released: make(chan struct{})}
+	w := &waiter{Causes: causes, givesUp: givesUp, deadline: deadline, released: make(chan struct{})}
 	defer p.remove(p.add(w))
 	select {
 	case <-woken:
@@ -73,7 +98,8 @@ func (p *Poller) add(w *waiter) *list.Element {
 func (p *Poller) remove(e *list.Element) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waiters.Remove(e)
+	w, _ := p.waiters.Remove(e).(*waiter)
+	p.sockets.forget(w)
 	if p.waiters.Len() == 0 {
 		p.emptied.Send()
 	}
@@ -88,8 +114,15 @@ func (p *Poller) run() {
 		case !due.IsZero():
 			Wait(context.Background(), p.clock, p.emptied, due)
 			now = p.clock.Now()
+			p.collect()
 		}
 	}
+}
+
+func (p *Poller) collect() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.sockets.collect()
 }
 
 // pollFirst polls the first waiter if that waiter is due, and otherwise returns when it will be
@@ -101,13 +134,14 @@ func (p *Poller) pollFirst(now time.Time) (due time.Time, hasWaiters bool) {
 	first := p.waiters.Front()
 	if first == nil {
 		p.running = false
+		p.sockets.close()
 		return time.Time{}, false
 	}
 
 	switch w, _ := first.Value.(*waiter); {
 	case w.due.Sub(now) > pollWindow:
 		return w.due, true
-	case w.deadline.Sub(now) <= Recheck, w.givesUp():
+	case w.deadline.Sub(now) <= Recheck, p.givesUpLocked(w):
 		p.waiters.Remove(first)
 		close(w.released)
 	default:
@@ -115,4 +149,19 @@ func (p *Poller) pollFirst(now time.Time) (due time.Time, hasWaiters bool) {
 		p.waiters.MoveToBack(first)
 	}
 	return time.Time{}, true
+}
+
+// givesUpLocked asks w, unless it can have no cause to give up. A socket is watched only from the
+// first poll on, because most waits are over before then.
+func (p *Poller) givesUpLocked(w *waiter) bool {
+	if isStopping := w.Stopping != nil && w.Stopping(); w.isQuiet && !isStopping {
+		return false
+	}
+
+	if client, ok := w.Client.(SocketClient); ok && !w.isWatched {
+		socket := client.Socket()
+		w.isWatched = socket != nil && p.sockets.watch(w, socket)
+	}
+	w.isQuiet = w.isWatched
+	return w.givesUp()
 }

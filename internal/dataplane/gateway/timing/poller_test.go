@@ -37,7 +37,7 @@ func TestPoller_WakesAWaiterOnlyForAReason(t *testing.T) {
 				w, began := &waiter{woken: timing.NewSignal(), cancel: cancel}, time.Now()
 				time.AfterFunc(eventAt, func() { c.event(w) })
 
-				got := poller.Wait(ctx, w.woken, began.Add(deadline), w.givesUp.Load)
+				got := poller.Wait(ctx, w.woken, began.Add(deadline), timing.Causes{}, w.givesUp.Load)
 				if took := time.Since(began); got != c.want || took < c.earliest || took > c.latest {
 					t.Errorf("%s, round %d: Wait reported %t after %s", name, round, got, took)
 				}
