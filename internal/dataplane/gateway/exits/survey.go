@@ -2,6 +2,7 @@ package exits
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -57,6 +58,9 @@ type survey struct {
 	// expires is when the survey must be taken again, which is no later than the first known end of
 	// a pause or a cooldown.
 	expires time.Time
+	// keptUntil is until when the survey outlasts changes. It is zero unless maxAvoided proxies are held
+	// back: a site that pauses that many causes a change for each, and each survey takes milliseconds.
+	keptUntil time.Time
 	// decisive names, for each of the survey's fields suspected, cooling, replacing and pause, the
 	// proxy that has determined its value.
 	decisive struct{ suspected, cooling, replacing, pause string }
@@ -145,7 +149,10 @@ func (c *candidates) surveyClass() scopes.Class {
 // no usable exit, and otherwise nil.
 func (c *candidates) cachedSurvey(tiers policy.Tiers) *survey {
 	recent := &c.m.surveys
-	if recent.changed != c.m.waiting.changed || c.now.Sub(recent.since) >= maxSurveyLifetime {
+	if recent.changed != c.m.waiting.changed {
+		maps.DeleteFunc(recent.byKey, func(_ surveyKey, s *survey) bool { return !s.keptUntil.After(c.now) })
+	}
+	if len(recent.byKey) == 0 || c.now.Sub(recent.since) >= maxSurveyLifetime {
 		*recent = surveyCache{}
 		return nil
 	}
@@ -189,6 +196,9 @@ func (c *candidates) commonSurvey(tiers policy.Tiers) *survey {
 	isLong := len(s.avoid) > longSearch
 	if !isLong || s.suspected { // an overloaded exit becomes free without waking the waiting requests
 		s.expireAt(c.now.Add(surveyLifetime), c.now)
+	}
+	if len(s.avoid) == maxAvoided {
+		s.keptUntil = c.now.Add(surveyLifetime)
 	}
 	if !s.open && len(s.avoid) > 0 && (isLong || !c.excludesProxies()) {
 		if recent.byKey == nil {
