@@ -10,8 +10,8 @@ import (
 type Proxy struct {
 	Reputation Reputation
 	Backlog    Backlog
-	Ahead      AheadFailures
 	quality    quality.Proxy
+	Ahead      AheadFailures
 }
 
 // Rotates reports whether each connection through the proxy was found to have a new address.

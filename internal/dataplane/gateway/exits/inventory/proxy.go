@@ -16,7 +16,8 @@ import (
 )
 
 // Proxy is one instance of a proxy. It outlives its entry in the view while connections use it.
-// Only this package changes its fields, apart from Record.
+// Only this package changes its fields, apart from Record. The fields that each pick reads come first,
+// because in a long list each further cache line is a cache miss.
 type Proxy struct {
 	// first is the entry of the proxy in one class. Embedding it saves a cache miss per pick.
 	first slot
@@ -35,19 +36,19 @@ type Proxy struct {
 	// coverage has the Budgets that cover the proxy. It is atomic because it is read while traffic
 	// is metered.
 	coverage atomic.Pointer[accounting.Coverage]
-	// perGB repeats the price in the Spec. It is atomic because it is read while traffic is metered.
-	perGB atomic.Int64
+	// stock has the spare connections to the proxy. It is nil before the first try that could use a
+	// spare connection, and after each change of the proxy.
+	stock *transport.Stock
 	// Record is what the gateway's traffic has shown about the proxy.
 	Record evidence.Proxy
+	// perGB repeats the price in the Spec. It is atomic because it is read while traffic is metered.
+	perGB atomic.Int64
 	// Removed says that the operator has removed this proxy, or has replaced it with a new instance.
 	Removed bool
 	// joined is when the proxy first became available, or zero.
 	joined time.Time
 	// ids generates the IDs of the exits that the gateway itself makes for a rotating proxy.
 	ids rotating.Sequence
-	// stock has the spare connections to the proxy. It is nil before the first try that could use a
-	// spare connection, and after each change of the proxy.
-	stock *transport.Stock
 }
 
 // Spec is the immutable state of a proxy.
