@@ -91,6 +91,8 @@ type line struct {
 // ticket is the place of a request in its pacing queue.
 type ticket struct {
 	*Request
+	// deadline repeats Request.Deadline, which saves refuseLate a cache miss for each request.
+	deadline time.Time
 	// done is closed when the field turn has been set. From then on, the field line is nil.
 	done    chan struct{}
 	turn    Turn
@@ -169,7 +171,7 @@ func (all *pacedSites) add(s *pacedSite, r *Request, left func() bool, now time.
 		all.busy[s] = struct{}{}
 	}
 
-	k := &ticket{Request: r, done: make(chan struct{}), line: ln, left: left, queued: now}
+	k := &ticket{Request: r, deadline: r.Deadline, done: make(chan struct{}), line: ln, left: left, queued: now}
 	k.element = ln.tickets.PushBack(k)
 	for e := k.element.Prev(); e != nil && ticketOf(e).Arrived.After(k.Arrived); e = k.element.Prev() {
 		ln.tickets.MoveBefore(k.element, e)
@@ -262,10 +264,10 @@ func (all *pacedSites) refuseLate(ln *line, next, interval time.Duration, now ti
 	for e := ln.tickets.Front(); e != nil; {
 		k := ticketOf(e)
 		e = e.Next()
-		switch late := now.Add(next).After(k.Deadline.Add(pace.Far)); {
+		switch late := next-pace.Far > k.deadline.Sub(now); {
 		case late && ln.site.exitBound && k.MayMoveUp:
 			all.dismiss(k, Turn{Result: MoveUp})
-		case late && (!mayImprove || now.After(k.Deadline)):
+		case late && (!mayImprove || now.After(k.deadline)):
 			all.dismiss(k, Turn{Result: TooLate, RetryAfter: next})
 		default:
 			next += interval
