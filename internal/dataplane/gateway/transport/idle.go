@@ -196,8 +196,18 @@ func (c *idleConnections) trimLocked(list *idleList) {
 	}
 
 	for c.weight > maxIdle || c.count > c.most {
-		c.removeLocked(c.oldListLocked(everyConn), 0).Cut()
+		c.closeOldLocked()
 	}
+}
+
+// closeOldLocked closes an old connection, of which there must be one. It drops a list that it has
+// emptied, because each later search for an old connection would have to skip that list.
+func (c *idleConnections) closeOldLocked() {
+	list := c.oldListLocked(everyConn)
+	if len(list.conns) == 1 {
+		delete(c.byProxy, list.conns[0].key.proxyID)
+	}
+	c.removeLocked(list, 0).Cut()
 }
 
 // oldListLocked samples a few lists, in the map's random order, and returns the list with the
@@ -315,7 +325,7 @@ func (c *idleConnections) closeAnyOld(n int) bool {
 
 	n = min(n, c.count)
 	for range n {
-		c.removeLocked(c.oldListLocked(everyConn), 0).Cut()
+		c.closeOldLocked()
 	}
 	return n > 0
 }
