@@ -5,6 +5,7 @@ package accounting
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -331,6 +332,7 @@ func (u *Usage) Fill(r *gatewayapi.Report) {
 	defer u.mu.Unlock()
 
 	if len(u.sent) == 0 || r.Leaving {
+		u.sent = slices.Grow(u.sent, len(u.rows))
 		for _, row := range u.rows {
 			u.sent = append(u.sent, *row)
 		}
