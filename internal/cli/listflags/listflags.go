@@ -12,6 +12,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -121,6 +122,7 @@ func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace str
 func (in *Flags) ReadWithoutList(
 	ctx context.Context, streams output.Streams, namespace string,
 ) (read embedded.Inputs, err error) {
+	read.Began = time.Now()
 	read.Namespace = cmp.Or(namespace, "default")
 	read.NoLearning = in.noLearning
 	if read.Gateway, err = egressgateway.ParseTuning(in.gatewayArgs); err != nil {

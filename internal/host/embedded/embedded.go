@@ -75,6 +75,8 @@ type Inputs struct {
 	Gateway egressgateway.Tuning
 	// NoLearning turns learning off for every host, whatever the Sites say.
 	NoLearning bool
+	// Began is when the reading of the inputs began, which counts as part of the start.
+	Began time.Time
 }
 
 // Options configure an Instance. Tokens, the stores and the logs are optional.
@@ -137,9 +139,10 @@ type Instance struct {
 	delivered delivery
 	// reportRequests leads to the gateway, for AwaitReport.
 	reportRequests chan chan struct{}
-	// stops end the parts, in the order of their starts. stopGateway is among them.
-	stops       []func()
-	stopGateway func()
+	// stops end the parts, in the order of their starts. stopGateway and stopProgress are among them.
+	stops        []func()
+	stopGateway  func()
+	stopProgress func()
 	// failure has the error of the first part that has ended by itself.
 	failure chan error
 }
@@ -150,7 +153,10 @@ func Start(ctx context.Context, o Options) (*Instance, error) {
 		debug.SetGCPercent(gcPercent)
 	}
 	in := &Instance{o: o, fleet: fleet.NewStore(), failure: make(chan error, 1)}
-	defer reportProgress(in.fleet, o.Notify)()
+	in.stopProgress = in.run(ctx, func(ctx context.Context) error {
+		reportProgress(ctx, in.fleet, o.Began, o.Notify)
+		return nil
+	})
 
 	if err := in.start(ctx); err != nil {
 		in.Stop()

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -16,9 +17,10 @@ import (
 )
 
 func TestReportProgress_SpeaksOnlyDuringTheStartWithALongList(t *testing.T) {
+	const line = "Still starting: 10000 proxies are loaded, and 0 have passed their probe."
 	for size, want := range map[int][]string{
 		20:       nil,
-		longList: {"Still starting: 10000 proxies are loaded, and 0 have passed their probe."},
+		longList: {"1s: " + line, "6s: " + line},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := fleet.NewStore()
@@ -39,10 +41,10 @@ func TestReportProgress_SpeaksOnlyDuringTheStartWithALongList(t *testing.T) {
 			engine.NewLoader(e, nil).SetProxies(fromList, proxies, nil)
 
 			var got []string
-			stop := reportProgress(store, func(text string) { got = append(got, text) })
-			<-time.After(progressInterval + time.Second) // of simulated time
-			stop()
-			<-time.After(time.Minute)
+			began := time.Now().Add(-300 * time.Millisecond) // the list was read before the start
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			reportProgress(ctx, store, began, func(text string) { got = append(got, fmt.Sprint(time.Since(began), ": ", text)) })
 			if !slices.Equal(got, want) {
 				t.Errorf("with %d proxies, the notices are %q, want %q", size, got, want)
 			}

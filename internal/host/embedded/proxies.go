@@ -53,6 +53,9 @@ func (e *NoneWorksError) Error() string {
 // Errors: ErrNoProxies, *NoCountryError, *NoneWorksError, *upstream.ViaError, SpentError, and
 // that of ctx.
 func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string) error {
+	if in.stopProgress != nil {
+		defer in.stopProgress()
+	}
 	if !in.o.KeepFailures {
 		defer in.probes.stop()
 	}
