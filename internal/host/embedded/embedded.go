@@ -171,7 +171,9 @@ var loopback = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustPa
 
 func (in *Instance) start(ctx context.Context) (err error) {
 	// The idle timeout finds dead peers. Keep-alive probes would cost four system calls per connection.
-	clients, err := (&net.ListenConfig{KeepAlive: -1}).Listen(ctx, "tcp", in.o.Listen.String())
+	config := net.ListenConfig{KeepAlive: -1}
+	config.SetMultipathTCP(false)
+	clients, err := config.Listen(ctx, "tcp", in.o.Listen.String())
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
