@@ -2,7 +2,7 @@ package fleet
 
 import (
 	"crypto/sha256"
-	"fmt"
+	"encoding/hex"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -48,11 +48,17 @@ func (p *Proxy) ExitKeys() (keys [2]ExitKey) {
 	}
 
 	if p.Mode == v1alpha1.ModeExternal && !p.CredentialsMissing {
-		text := fmt.Appendf(nil, "%s://%s", p.Endpoint.Scheme, strings.ToLower(p.Endpoint.Address()))
-		if c := p.Credentials; c != nil { // vendors select the exit by user name or password
-			text = fmt.Appendf(text, " %s:%s", c.Username, c.Password)
-		}
-		keys[1] = ExitKey{p.Key.Namespace, fmt.Sprintf("%.16x", sha256.Sum256(text))}
+		keys[1] = ExitKey{p.Key.Namespace, p.loginHash()}
 	}
 	return keys
+}
+
+// loginHash returns a hash of the endpoint and the credentials. Stores hold it, so it must not change.
+func (p *Proxy) loginHash() string {
+	text := append(make([]byte, 0, 256), p.Endpoint.Scheme+"://"+strings.ToLower(p.Endpoint.Address())...)
+	if c := p.Credentials; c != nil { // vendors select the exit by user name or password
+		text = append(text, " "+c.Username+":"+c.Password...)
+	}
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:16])
 }

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
@@ -21,6 +22,7 @@ func (e *Engine) startProbe(ctx context.Context, st *state, pool poolID, now tim
 	st.running, st.began, st.next = j, now, never
 	e.unpause(st, now)
 	e.tasks.Go(func() {
+		wire.GrowStack() // connecting needs a large stack
 		r, rotated := e.probe(ctx, j)
 		e.finishProbe(ctx, j, r, rotated)
 	})

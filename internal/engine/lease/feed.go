@@ -116,6 +116,7 @@ func (f *Feed) Take() Changes {
 
 	now := l.begin()
 	out := Changes{Version: l.feeds.version, Retired: f.retired, Unbans: f.unbans, Spent: f.spent}
+	out.Proxies = slices.Grow(out.Proxies, len(f.proxies))
 	for name := range f.proxies {
 		if s := l.roster.seats[name]; s != nil {
 			out.Proxies = append(out.Proxies, ProxyState{s.proxy, s.withdrawn()})

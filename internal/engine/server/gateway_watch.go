@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -129,6 +130,7 @@ func (w timedWriter) Write(p []byte) (int, error) {
 
 func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
 	u := &gatewayapi.Update{Epoch: g.o.Ledger.Epoch(), Version: changes.Version}
+	u.Proxies = slices.Grow(u.Proxies, len(changes.Proxies))
 	for _, p := range changes.Proxies {
 		u.Proxies = append(u.Proxies, gatewayProxy(p))
 	}

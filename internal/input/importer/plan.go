@@ -94,7 +94,7 @@ func newPlan(o *options, namespace string, current state, entries []proxylist.En
 
 // planSecrets finds or plans a Secret for each entry that has credentials.
 func (p *plan) planSecrets(o *options, current state, entries []proxylist.Entry) []wanted {
-	secrets := map[credential]string{}
+	secrets := make(map[credential]string, len(entries))
 	for _, s := range current.secrets {
 		if c := credentialOf(s); secrets[c] == "" && c.username != "" {
 			secrets[c] = s.Name
@@ -131,7 +131,7 @@ func (p *plan) planProxies(o *options, current state, list []wanted) []*v1alpha1
 		}
 	}
 	kept := sets.New[string]()
-	var missing []wanted
+	missing := make([]wanted, 0, max(len(list)-len(current.proxies), 0))
 	for _, w := range list {
 		if proxy := byTarget[w.target]; proxy != nil {
 			kept.Insert(proxy.Name)

@@ -30,7 +30,9 @@ type settings struct {
 // lastImport returns the settings that p was last imported with. Without a readable record, every
 // setting counts as new.
 func lastImport(p *v1alpha1.Proxy) (last settings) {
-	_ = json.Unmarshal([]byte(p.Annotations[change.AnnotationImported]), &last)
+	if record := p.Annotations[change.AnnotationImported]; record != "" {
+		_ = json.Unmarshal([]byte(record), &last)
+	}
 	return last
 }
 

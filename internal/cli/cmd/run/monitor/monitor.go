@@ -18,6 +18,9 @@ import (
 
 const pollInterval = time.Second
 
+// proxiesPerPoll is how many proxies are counted in an average poll. A longer list is counted less often.
+const proxiesPerPoll = 20_000
+
 // Options describe a run.
 type Options struct {
 	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about
@@ -63,6 +66,8 @@ type Monitor struct {
 	hopeless hopeless
 	// checking says that the user has not been told the final number of working proxies.
 	checking bool
+	// pollsToSkip is how many polls pass before the proxies are counted again.
+	pollsToSkip int
 }
 
 // counts says how often each event has happened.
@@ -166,7 +171,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	m.mistakes.name(c, pollsToConfirm, m.o.Say)
 	m.requests.poll(&m.o)
 	m.unused.poll(ctx, c, &m.o)
-	if m.checking {
+	if m.pollsToSkip--; m.checking && m.pollsToSkip < 0 {
 		m.reportProxies()
 	}
 
@@ -201,6 +206,7 @@ func (m *Monitor) reportProxies() {
 		m.reportMissingCountries()
 	}
 	m.checking = unchecked > 0
+	m.pollsToSkip = all / proxiesPerPoll
 }
 
 func (m *Monitor) reportMissingCountries() {
