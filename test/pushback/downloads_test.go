@@ -65,49 +65,90 @@ func asImages(s *setup) {
 	s.pageFields = func(*visit) []message.Field { return []message.Field{{Name: "Content-Type", Value: "image/jpeg"}} }
 }
 
-// fetchAlbums crawls an album whose last ten links have lapsed, and then a fresh one.
-func fetchAlbums(t *testing.T, form string, change func(*setup)) {
-	const firstDead, dead, fresh = 10, 10, 20
+// fetchAlbums crawls an album whose last links have lapsed, and then a fresh one.
+func fetchAlbums(t *testing.T, form string, dead int, servesFrontPage bool, change func(*setup)) {
+	const firstDead, fresh = 10, 20
 	s := newSetup(0)
 	s.pages, s.clients = firstDead+dead+fresh, 1
 	change(s)
 	fetchLinks(s, form, pages(func(n int) bool { return n >= firstDead && n < firstDead+dead }, forbidden))
-	frontPages := 0
-	s.model = either(func(v *visit) *rejection {
-		if v.path() == "/" {
-			frontPages++
+	links, refusedFrontPages, tries := s.model, 0, make([]int, s.pages)
+	s.model = func(v *visit) *rejection {
+		switch {
+		case v.path() != "/":
+			tries[v.page()]++
+		case servesFrontPage:
+			return nil
+		default:
+			refusedFrontPages++
 		}
-		return nil
-	}, s.model)
+		return links(v)
+	}
 
 	r := crawlWithGateway(t, *s)
 	want := bounds{lost: dead, rejected: 10 * dead, took: 75 * time.Second}
-	if s.sessions { // Only a move can show a session whether its exit is banned.
-		want.bought = 1
-	}
 	if err := want.check(r); err != nil || slices.Contains(r.findings, "testing") || slices.Contains(r.findings, "bans") {
 		t.Errorf("%v; want no finding against an exit, and at most %+v", r, want)
 	}
-	if frontPages > 2*dead {
-		t.Errorf("the front page, which never works, was requested %d times", frontPages)
+	if most := slices.Max(tries); most > 10 {
+		t.Errorf("one link was tried %d times", most)
 	}
+	if refusedFrontPages > 20 {
+		t.Errorf("the front page, which never works, was requested %d times", refusedFrontPages)
+	}
+	if servesFrontPage && slices.Contains(r.findings, "no_control") {
+		t.Errorf("%v; want no finding that a control page is missing", r)
+	}
+}
+
+// linkCrawls are the ways in which a host of signed links is crawled.
+var linkCrawls = map[string]func(*setup){
+	"a pool": unchanged, "one proxy": onListOf(1), "a list": onListOf(30),
+	"a list and eight connections": func(s *setup) { onListOf(30)(s); s.clients = 8 },
+	"a vendor":                     func(s *setup) { s.vendor, s.members = true, 0 },
+	"eight connections":            func(s *setup) { s.clients = 8 },
+	"a session":                    func(s *setup) { s.sessions = true },
+	"eight sessions":               func(s *setup) { s.sessions, s.clients = true, 8 },
 }
 
 func TestLapsedLinksBlockNoExit(t *testing.T) {
 	for name, form := range linkForms {
-		t.Run(name, func(t *testing.T) { fetchAlbums(t, form, unchanged) })
+		t.Run(name, func(t *testing.T) { fetchAlbums(t, form, 10, false, unchanged) })
 	}
-	for name, change := range map[string]func(*setup){
-		"one proxy": onListOf(1), "a list": onListOf(30),
-		"a list and eight connections": func(s *setup) { onListOf(30)(s); s.clients = 8 },
-		"a vendor":                     func(s *setup) { s.vendor, s.members = true, 0 },
-		"eight connections":            func(s *setup) { s.clients = 8 },
-		"a session":                    func(s *setup) { s.sessions = true },
-	} {
-		t.Run(name, func(t *testing.T) { fetchAlbums(t, linkForms["a token"], change) })
+	for name, change := range linkCrawls {
 		t.Run(name+" and images", func(t *testing.T) {
-			fetchAlbums(t, linkForms["a signature"], func(s *setup) { change(s); asImages(s) })
+			fetchAlbums(t, linkForms["a signature"], 10, false, func(s *setup) { change(s); asImages(s) })
 		})
+		for _, dead := range []int{10, 30, 200} {
+			for _, servesFrontPage := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, %d links, front page %t", name, dead, servesFrontPage), func(t *testing.T) {
+					fetchAlbums(t, linkForms["a token"], dead, servesFrontPage, change)
+				})
+			}
+		}
+	}
+}
+
+func TestSignedLinksOutlastABlockOfEveryExit(t *testing.T) {
+	for name, change := range linkCrawls {
+		for _, form := range []string{"a token", "a signature"} {
+			t.Run(name+" and "+form, func(t *testing.T) {
+				s := newSetup(0)
+				s.pages, s.clients = 100, 1
+				change(s)
+				asImages(s)
+				fetchLinks(s, linkForms[form], outage(30*time.Second, forbidden))
+
+				want := bounds{rejected: 80}
+				if s.clients == 1 { // Only the third link in a row suggests a block.
+					want.lost = 2
+				}
+				r := crawlWithGateway(t, *s)
+				if err := want.check(r); err != nil {
+					t.Errorf("%v; %v", r, err)
+				}
+			})
+		}
 	}
 }
 
@@ -128,7 +169,10 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 		"most of a long list": {most, linkForms["a token"], onListOf(30), bounds{lost: 4, rejected: 90}},
 		"most of the sessions": {most, linkForms["a token"], func(s *setup) { s.sessions = true },
 			bounds{lost: 6, rejected: 100, bought: 3}},
-		// Until more than 20 links in a row are refused, they may all have lapsed.
+		"most of a pool, in one session": {most, linkForms["a token"], func(s *setup) { s.sessions, s.clients = true, 1 },
+			bounds{lost: 2, rejected: 40, bought: 1}},
+		"all of the lower tier": {all, linkForms["a token"], func(s *setup) { s.vendor = true }, bounds{rejected: 100, bought: 4}},
+		// Up to 20 links in a row may be missing, although they state an end that has not come.
 		"a whole pool": {all, linkForms["a signature"], unchanged, bounds{lost: 20, rejected: 250, bought: 4}},
 		"a whole pool, with one key in all URLs": {all, "/items/%[1]d?api_key=secret%.0[2]x", unchanged,
 			bounds{rejected: 100, bought: 4}},

@@ -12,13 +12,15 @@ func TestSignedLinks_ThatHaveLapsedBlockNoExit(t *testing.T) {
 	t.Parallel()
 	const fresh = 8
 	signed := func(n int, ends time.Time) string { return fmt.Sprintf("?expires=%d&sig=%x", ends.Unix(), n) }
+	token := func(n int, _ time.Time) string { return fmt.Sprint("?token=", n) }
 	for name, c := range map[string]struct {
 		query      func(n int, ends time.Time) string
 		parameters string
 		// dead is the number of lapsed links, and rejections the most that each may cost.
 		dead, rejections int
 	}{
-		"a token":                   {func(n int, _ time.Time) string { return fmt.Sprint("?token=", n) }, "", 12, 5},
+		"a token":                   {token, "", 40, 3},
+		"a token in a session":      {token, ",session=s", 40, 3},
 		"a stated end":              {signed, "", 40, 3},
 		"a stated end in a session": {signed, ",session=s", 40, 3},
 	} {

@@ -41,6 +41,8 @@ type episode struct {
 
 	// urls has the refused requests.
 	urls urls.Set
+	// links counts the signed links whose first try was refused.
+	links int
 	// lacksControl says that some of the rejected requests, such as POSTs, cannot routinely be
 	// repeated as control requests to test an exit.
 	lacksControl bool

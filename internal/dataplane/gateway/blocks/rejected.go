@@ -9,6 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/controls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
 // rejected records r, asks rules.Plan what to do with its exit, and gives r a verdict unless it must
@@ -32,6 +33,7 @@ func (o *observation) rejected(r *RejectedTry) {
 		kind: requestRejected, action: action, sign: r.Sign, retryAfter: r.RetryAfter, sent: r.Sent, now: o.now,
 	})
 	o.count(r, x, g, before)
+	r.link = o.planLink(r)
 
 	switch {
 	case effect == sendControl:
@@ -84,7 +86,7 @@ func (o *observation) record(r *RejectedTry, x *exit) {
 	}
 
 	if model.IsBareRefusal(r.Sign) && len(r.Earlier) == 0 {
-		s.urls.Refused(r.Path)
+		s.urls.Refused(r.Path, o.now)
 	}
 	if r.Login != 0 && !o.knows(meansLimit, r.Sign) && s.logins.ToldEnd(o.loginRejection(r), o.now) {
 		o.traceLogin(r.login())
@@ -176,7 +178,9 @@ func (m moment) controlFor(r *RejectedTry) Control {
 func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	check := o.checkFor(x, r)
 	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
-	if isUnexplained && check.Control.Source == model.FrontPage && o.site.controls.HasOnlyUnfitPages() {
+	// While the front page works, refused links have most likely lapsed.
+	needsOtherPage := r.Link == ownership.Unsigned || o.group(x.Group).frontPageRefused
+	if isUnexplained && needsOtherPage && check.Control.Source == model.FrontPage && o.site.controls.HasOnlyUnfitPages() {
 		o.note(gatewayapi.NoControl, r.Sign)
 	}
 

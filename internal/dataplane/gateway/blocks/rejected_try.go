@@ -22,6 +22,8 @@ type RejectedTry struct {
 	explainedLater bool
 	// frequency is how often the site was rejecting working URLs at the time of the verdict.
 	frequency rules.Frequency
+	// link is zero unless the request is for a signed link.
+	link rules.LinkTests
 }
 
 // Settled returns the record of a rejection whose cause the caller knows already. The rejection is no

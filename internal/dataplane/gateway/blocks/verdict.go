@@ -49,6 +49,10 @@ func (o *observation) decide(r *RejectedTry, ruling rules.Ruling, name string) {
 		o.note(gatewayapi.Limits, r.Sign)
 	}
 
+	if !view.LinkTests().Until.IsZero() {
+		o.doubtRefusals(r, gatewayapi.Forbids)
+	}
+
 	r.frequency = view.Frequency()
 	tries, strikes := r.countTries()
 	ruling.Final = ruling.Final || ending.Matched()
@@ -61,6 +65,7 @@ func (o *observation) decide(r *RejectedTry, ruling rules.Ruling, name string) {
 		ExtraTries:    allowance.Count(tries, r.Sign),
 		BlamesCookies: ending.Then.BlamesCookies,
 		MayBeDeadLink: view.MayBeDeadLink(),
+		LinkTests:     view.LinkTests(),
 	}
 
 	o.site.table.Trace.Verdict(r.Diagnosis, r.Subject())

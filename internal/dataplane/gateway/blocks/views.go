@@ -74,6 +74,8 @@ func (m moment) rejectionView(r *RejectedTry) rules.Rejection {
 		URL: rules.URL{
 			IsSigned:          r.Link != ownership.Unsigned,
 			FollowsDeadLink:   r.Link != ownership.Unsigned && s.urls.HasGivenUpInRun(),
+			RefusedInARow:     s.urls.RefusedInARow(),
+			LinkTests:         r.link,
 			WasGivenUp:        s.urls.WasGivenUp(url, r.Sign),
 			RetriedInVain:     s.urls.RetriedInVain(url, r.Sign),
 			HeadIsUnsupported: s.urls.HeadIsUnsupported(url, r.Sign),
@@ -186,7 +188,10 @@ func (m moment) endedCheckView(x *exit, check *Check, answer rules.Answer) rules
 
 	first := check.waiting[0]
 	v.HasExpired = !slices.ContainsFunc(check.waiting, func(r *RejectedTry) bool { return !s.urls.HasExpired(r.url()) })
-	v.IsSigned, v.OwnExit, v.RefusedInARow = first.Link != ownership.Unsigned, first.OwnExit, s.urls.RefusedInARow()
+	v.IsSigned = first.Link != ownership.Unsigned
+	v.MayBeDead = first.link != rules.LinkTests{}
+	v.IsStuck = first.OwnExit && first.Last
+	v.RefusedInARow = s.urls.RefusedInARow()
 	v.WasRefusedBefore = s.urls.IsDoubted(first.url())
 	v.NewURLsInARow = min(s.urls.CountUndoubted(x.episode.urls), x.episode.inARow)
 	if _, g := s.records(x.Exit); g.wasRefusedThroughout(x.Exit) {

@@ -16,6 +16,8 @@ const (
 	Unsigned Link = iota
 	// Signed is for a URL that may have a signature or a token.
 	Signed
+	// Unexpired is for a URL that states its own end, which has not come yet.
+	Unexpired
 	// Expired is for a URL that states its own end, which has passed.
 	Expired
 )
@@ -44,6 +46,8 @@ func (s signature) linkAt(now time.Time) Link {
 	switch {
 	case !s.ends.IsZero() && s.ends.Before(now):
 		return Expired
+	case !s.ends.IsZero():
+		return Unexpired
 	case s.isFound:
 		return Signed
 	}

@@ -159,6 +159,9 @@ func (s *State) afterAdvice(e *Event) Action {
 		return s.moveUp(e, retryTierIsBusy)
 	default:
 		s.need.Wait, s.need.Exclusions.Passed = exits.WaitForAny, nil
+		if s.inSession() { // The exits that a session has passed count as failed.
+			s.need.Exclusions.Failed = nil
+		}
 		return retryBy(retryWaitForExit)
 	}
 }

@@ -57,6 +57,8 @@ func (s *State) reprieve(e *Event, a Action) Action {
 		return a
 	case e.Kind == Rejected:
 		return s.tryLate(e, a)
+	case s.testsLink(e):
+		return s.testLink(e)
 	case s.outlastsOutage(e):
 		return s.beginRound(e)
 	case s.hasMovedSessionUp(e) && e.Fault.Progress != transport.Answered:

@@ -133,6 +133,12 @@ const (
 	// The usual tries were rejected, but a limit or a restart may have met them all. The request is
 	// repeated after growing pauses, for as long as the crawl's patience lasts.
 	retryLate Rule = "Retry/late-try"
+	// The site refuses one signed link after another. They may have lapsed, or every exit may be blocked
+	// for a while, so the link is repeated after growing pauses.
+	retryLinkLater Rule = "Retry/link-may-be-blocked"
+	// The exit of a session or a login is refused one signed link after another. Only other exits can
+	// show whether it is banned, so a few of these links try up to five.
+	retryLinkElsewhere Rule = "Retry/link-may-work-elsewhere"
 	// The higher tier has not served the session either, so one more try moves it back down.
 	retrySessionMovesDown Rule = "Retry/session-moves-down"
 	// The request would be given up, but its last response broke off, was late or was too large to

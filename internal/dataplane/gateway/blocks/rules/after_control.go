@@ -32,8 +32,10 @@ type EndedCheck struct {
 	HasExpired bool
 	// IsSigned says that the URL of the first waiting request has credentials of its own.
 	IsSigned bool
-	// OwnExit says that this request has a session or a login.
-	OwnExit bool
+	// MayBeDead says that this link may be refused through every exit, and gets LinkTests.
+	MayBeDead bool
+	// IsStuck says that this request has a session or a login, and cannot try another exit.
+	IsStuck bool
 }
 
 // Cause is what a check has found out about whether its exit causes the rejections.
@@ -246,17 +248,16 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 func (v EndedCheck) wasRefused() bool { return v.Exit.LastSign.Outcome == site.Refused }
 
 // othersServe reports whether the site has served other exits during this exit's run of refusals, and
-// whether refused URLs have worked on a retry.
+// whether refused URLs have worked on a retry, if the request can have one.
 func (v EndedCheck) othersServe() bool {
-	return v.KnownOfLast.RetryHelps && v.RefusedInARow < v.NewURLsInARow
+	return (v.KnownOfLast.RetryHelps || v.IsStuck) && v.RefusedInARow < v.NewURLsInARow
 }
 
 // mayHaveLapsed reports whether the refused URLs may be signed links that have lapsed together, as those
-// of one album do. Their exit is then blamed only if refused links work through other exits, which a
-// session cannot try. A longer run may be a ban of every exit, which would cost the whole crawl.
+// of one album do. Their exit is then blamed only if refused links work through other exits.
 func (v EndedCheck) mayHaveLapsed() bool {
 	isExplained := v.othersServe() || v.KnownOfLast.MeansLimit || v.Exit.IsOnTrial
-	return v.IsSigned && model.IsBareRefusal(v.Exit.LastSign) && !v.OwnExit && !isExplained && v.RefusedInARow <= mostMissingInARow
+	return v.MayBeDead && model.IsBareRefusal(v.Exit.LastSign) && !isExplained
 }
 
 // areTooManyInARow reports whether so many different requests were rejected that the exit must have

@@ -172,10 +172,6 @@ type Response struct {
 	LimitsClients bool
 }
 
-// mostMissingInARow is how many refused files in a row may be missing, or have links that have lapsed.
-// A longer run may be a ban, or a limit behind a cache.
-const mostMissingInARow = 20
-
 // Control says what the response to a control request shows about whether the exit has caused a
 // rejection.
 var Control = newTable("Control", []Rule[Response, Answer]{
@@ -197,7 +193,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Name: "file-is-missing",
 		When: func(v Response) bool {
 			similarFileWorks := v.IsNormal && v.IsStatic && v.IsSameKindOfFile && v.Rejected == 0
-			mayBeMissing := model.IsBareRefusal(v.Sign) && !v.Known.RetryHelps && v.RefusedInARow <= mostMissingInARow
+			mayBeMissing := model.IsBareRefusal(v.Sign) && !v.Known.RetryHelps && v.RefusedInARow <= model.MostMissingInARow
 			return similarFileWorks && mayBeMissing
 		},
 		Then: FileWorks,

@@ -44,6 +44,15 @@ var LastTry = newTable("LastTry", []Rule[Judged, Ending]{
 		When: func(v Judged) bool { return v.Site.IsReleased },
 	},
 	{
+		// Quick tries have helped neither this signed link nor those before it. It gets only the tries
+		// of `Retry/link-may-be-blocked` and `Retry/link-may-work-elsewhere`.
+		Name: "quick-tries-help-no-link",
+		When: func(v Judged) bool {
+			tests, wereInVain := v.LinkTests(), v.URL.FollowsDeadLink || v.Earlier.Count >= site.DefaultMaxTries-1
+			return tests.Elsewhere || wereInVain && !tests.Until.IsZero()
+		},
+	},
+	{
 		// The URL has failed twice, and retries have not helped others with this kind of rejection.
 		Name: "retries-are-in-vain",
 		When: func(v Judged) bool {
@@ -132,12 +141,6 @@ func (a Allowance) Count(tries Tries, sign site.Sign) (extra int) {
 		extra = max(extra, min(tries.Repeats, extraSometimes))
 	}
 	return extra
-}
-
-// MayBeDeadLink reports whether the request is for a signed link that has more likely lapsed than met
-// only banned exits. A search through all exits would then cost 20 further refusals in vain.
-func (v Rejection) MayBeDeadLink() bool {
-	return v.URL.FollowsDeadLink || v.URL.IsSigned && v.Site.HasServed && !v.Known.RetryHelps
 }
 
 // Frequency says how often the site has just rejected such requests although their URLs work.

@@ -96,4 +96,6 @@ type Diagnosis struct {
 	BlamesCookies bool
 	// MayBeDeadLink is the result of Rejection.MayBeDeadLink.
 	MayBeDeadLink bool
+	// LinkTests is the result of Judged.LinkTests.
+	LinkTests LinkTests
 }

@@ -103,6 +103,10 @@ type URL struct {
 	// FollowsDeadLink says that the URL is signed, and that a refused request has been given up since
 	// the site's last page.
 	FollowsDeadLink bool
+	// RefusedInARow counts the requests that the site has refused since its last page.
+	RefusedInARow int
+	// LinkTests is what a signed link gets if its refusal stays unexplained.
+	LinkTests LinkTests
 	// WasGivenUp says that a client has just got this rejection for the same URL.
 	WasGivenUp bool
 	// RetriedInVain counts the URLs that were given up with this kind of rejection since a retry

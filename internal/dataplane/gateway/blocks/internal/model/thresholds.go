@@ -36,6 +36,9 @@ const (
 	// cause of the refusals, if no control request can test it. A crawl can easily meet a few
 	// forbidden URLs in a row.
 	URLsWithoutControl = 10
+	// MostMissingInARow is how many refused files in a row may be missing. A longer run may be a ban,
+	// or a limit behind a cache.
+	MostMissingInARow = 20
 	// Several is how many rejections are more than chance.
 	Several = 3
 	// RecentTries is how many tries the counts of recent rejections cover.

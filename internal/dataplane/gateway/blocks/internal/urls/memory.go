@@ -5,6 +5,7 @@ package urls
 import (
 	"hash/maphash"
 	"slices"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
@@ -39,12 +40,14 @@ type Memory struct {
 	ignoresExpiry bool
 }
 
-// Served takes a request that has got a normal response.
-func (m *Memory) Served(r Request) {
+// Served takes a request that was sent at that time, and has got a normal response.
+func (m *Memory) Served(r Request, sent time.Time) {
 	m.bad.served(r)
 	m.heads.served(r)
-	m.refused.inARow = 0
-	m.refused.hasGivenUp = false
+	if !sent.Before(m.refused.since) { // Refusals overtake the pages that were requested before them.
+		m.refused.inARow = 0
+		m.refused.hasGivenUp = false
+	}
 	m.ignoresExpiry = r.HasExpired
 }
 

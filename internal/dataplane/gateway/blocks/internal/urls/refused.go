@@ -2,6 +2,7 @@ package urls
 
 import (
 	"strings"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
@@ -10,6 +11,8 @@ import (
 // They may be forbidden or limited, or their exits may be banned.
 type refusedRun struct {
 	inARow int
+	// since is when the first of them was refused.
+	since time.Time
 	// hasGivenUp says that a request has failed for good during the run.
 	hasGivenUp bool
 	// prefix is the site.PlainPrefix that the refused URLs have in common. It is kept after the
@@ -18,9 +21,11 @@ type refusedRun struct {
 }
 
 // Refused takes the first try of a request, if the site has refused it without stating an end.
-func (m *Memory) Refused(path string) {
+func (m *Memory) Refused(path string, now time.Time) {
 	run := &m.refused
-	run.inARow++
+	if run.inARow++; run.inARow == 1 {
+		run.since = now
+	}
 
 	prefix := site.PlainPrefix(path)
 	for run.inARow > 1 && !strings.HasPrefix(run.prefix, prefix) {
@@ -31,6 +36,9 @@ func (m *Memory) Refused(path string) {
 
 // RefusedInARow counts the requests that the site has refused since its last page.
 func (m *Memory) RefusedInARow() int { return m.refused.inARow }
+
+// RefusedSince returns when the last run of refusals began.
+func (m *Memory) RefusedSince() time.Time { return m.refused.since }
 
 // RefusedPrefix returns what the paths of the last run of refusals have in common, or "".
 func (m *Memory) RefusedPrefix() string { return m.refused.prefix }
