@@ -12,6 +12,10 @@ func partCases() map[string]runCase {
 			flags: "--max-lost 0", code: exit.TooManyLost,
 			says: "1 POST was lost to a rejection.* --repeat-posts, .* --session NAME",
 		},
+		"a rejected POST and an equal one that works": {
+			script: "for status in 429 200; do curl -s -d a=1 -H \"X-Status: $status\" https://one-try.test/form; done", counts: "1 0 0",
+			flags: "--max-lost 0", says: "1 POST was lost to a rejection.* --repeat-posts",
+		},
 		"two lost ranges of a file": {
 			script: "for r in 0-9 20-29; do curl -s -r $r 'https://one-try.test/video?status=500'; done", counts: "0 2 0",
 			flags: "--max-lost 0", code: exit.TooManyLost,

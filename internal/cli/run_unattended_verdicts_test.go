@@ -50,9 +50,9 @@ func numberOf(r *http.Request) int {
 	return n
 }
 
-// respondWithStatus takes the status from the query, or else responds with 200.
+// respondWithStatus takes the status from the query or from X-Status, or else responds with 200.
 func respondWithStatus(w http.ResponseWriter, r *http.Request) {
-	status, _ := strconv.Atoi(r.URL.Query().Get("status"))
+	status, _ := strconv.Atoi(cmp.Or(r.URL.Query().Get("status"), r.Header.Get("X-Status")))
 	w.WriteHeader(cmp.Or(status, http.StatusOK))
 }
 

@@ -63,6 +63,8 @@ type Ledger struct {
 	content  content
 	// redirects counts the site's responses that were redirects, whether or not they are pages.
 	redirects int64
+	// rejectedPosts counts the POSTs that have ended with a rejection.
+	rejectedPosts int64
 }
 
 // heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count
@@ -173,6 +175,9 @@ func (l *Ledger) Add(o Outcome) {
 		l.failures++
 		l.lost.add(key, loss)
 		l.parts.add(file, part)
+		if loss.isRejectedPost() {
+			l.rejectedPosts++
+		}
 		return
 	}
 
@@ -269,6 +274,14 @@ func (l *Ledger) Pages() int64 {
 
 func (l *Ledger) pagesLocked() int64 {
 	return max(l.pages-l.heads.replaced-l.statuses.total.rejected, 0)
+}
+
+// RejectedPosts counts the POSTs that have ended with a rejection, even if an equal one has succeeded
+// since. That need not have been a retry: all clones of one repository send the same POSTs.
+func (l *Ledger) RejectedPosts() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rejectedPosts
 }
 
 // UnknownPages returns the unknown block pages whose copies count as lost.

@@ -1,5 +1,7 @@
 package losses
 
+import "net/http"
+
 // Loss is a URL that the client has not got. The summary file of epx run stores it.
 type Loss struct {
 	// URL is HOST:PORT if Method is CONNECT. It has only printable ASCII characters.
@@ -16,6 +18,11 @@ type Loss struct {
 
 // size returns the bytes of the strings in l whose length the client controls.
 func (l *Loss) size() int { return len(l.URL) + len(l.Method) + len(l.Range) }
+
+func (l *Loss) isRejectedPost() bool {
+	isUnavailable := l.Cause == ServerError && l.Status == http.StatusServiceUnavailable
+	return l.Method == http.MethodPost && (l.Cause == Banned || l.Cause == RateLimited || isUnavailable)
+}
 
 // Cause says how the last request for a lost URL has ended.
 type Cause string
