@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -50,6 +52,36 @@ func TestClones_SucceedWhileTheSiteLimitsSomeExits(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Nothing but a rejection shows which exits have the low limit.
+func TestClones_FailAtMostOnceForEachExitWithALowLimit(t *testing.T) {
+	var mu sync.Mutex
+	served := map[string]int{}
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		mu.Lock()
+		defer mu.Unlock()
+		// The limit leaves room for each GET, so that only a POST can find it.
+		if served[v.exit]++; served[v.exit] > 2 && strings.HasPrefix(v.exit, "limited") && v.Method == http.MethodPost {
+			rw.WriteHeader(http.StatusTooManyRequests)
+		}
+	})
+	w.addExits("a", "b", "c", "limited1", "limited2", "limited3")
+
+	g, clock := w.startStoppedInspector()
+	failed := 0
+	for range 20 {
+		git := g.crawler("")
+		git.get("/a.git/info/refs?service=git-upload-pack")
+		if git.post("/a.git/git-upload-pack").StatusCode != http.StatusOK ||
+			git.post("/a.git/git-upload-pack").StatusCode != http.StatusOK {
+			failed++
+		}
+		clock.Step(time.Second)
+	}
+	if failed > 3 {
+		t.Errorf("%d of 20 clones have failed, want at most 3", failed)
 	}
 }
 

@@ -76,7 +76,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		conn.direct(req, req.Record.Arrived)
 	}
 	if req.Proven != (exits.Ref{}) && s.strict.has(req) {
-		req.Proven = exits.Ref{}
+		req.Proven, req.AvoidsLimited = exits.Ref{}, true
 	}
 
 	resp, failed := s.next.RoundTrip(ctx, req)

@@ -211,3 +211,10 @@ func (s *Site) lastingAfter(run *rejectionRun, now time.Time) time.Duration {
 
 // HasServed reports whether the site has served the exit with that ID since its last ban.
 func (s *Site) HasServed(id string) bool { return s != nil && s.exits[id] != nil && s.exits[id].served }
+
+// MayLimit reports whether the exit with that ID has ever been told to slow down, or been rejected a
+// request that got no retry. That does not expire, because the first exit to recover would then get
+// all the requests that avoid such exits.
+func (s *Site) MayLimit(id string) bool {
+	return s != nil && s.exits[id] != nil && s.exits[id].meter.mayBeLimited
+}

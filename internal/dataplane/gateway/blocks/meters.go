@@ -27,6 +27,8 @@ type exitMeter struct {
 	lastRejection lastRejection
 	// warnedOfLimit says that the kind of rejection at warnedAt was known to mean a rate limit.
 	warnedOfLimit bool
+	// mayBeLimited is the result of Site.MayLimit.
+	mayBeLimited bool
 }
 
 func (m *exitMeter) limited() bool { return !m.limitedAt.IsZero() }

@@ -127,6 +127,7 @@ func (o *observation) count(r *RejectedTry, x *exit, g *group, before exitState)
 
 	x.events.rejection = o.now
 	x.rejectedFor = r.Origin.Principal
+	x.meter.mayBeLimited = x.meter.mayBeLimited || r.Last || r.Sign.Outcome == site.Limited
 	if r.Sign.Outcome != site.Unreachable {
 		x.meter.warnedAt = o.now
 		x.meter.warnedOfLimit = o.knows(meansLimit, r.Sign)

@@ -44,6 +44,10 @@ func (c *candidates) mayLeaveCountry() bool {
 	return len(c.need.Exclusions.Failed) > 1 || s != nil && s.WasRejected()
 }
 
+func (c *candidates) avoidsAsLimited(p *inventory.Proxy) bool {
+	return c.request.AvoidsLimited && c.known(p.Spec.Namespace).MayLimit(p.Spec.ID)
+}
+
 // mustNotTryOut reports whether the request should leave p to other requests, because it cannot be
 // repeated and the site is not known to serve p.
 func (c *candidates) mustNotTryOut(p *inventory.Proxy) bool {

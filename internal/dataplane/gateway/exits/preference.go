@@ -15,7 +15,7 @@ type proxyTest func(*inventory.Proxy) bool
 // isSecondChoice reports whether the request should use p only if no other proxy of its tier is
 // eligible.
 func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
-	return c.isDistrusted(p) || c.isRiskyFor(forTry, c.standing(anyExitOf(p))) || isPausedByVendor(c, p)
+	return c.isDistrusted(p) || c.avoidsAsLimited(p) || c.isRiskyFor(forTry, c.standing(anyExitOf(p))) || isPausedByVendor(c, p)
 }
 
 // isRiskyFor reports, like isRisky, whether the site will probably reject an exit, but is less

@@ -37,6 +37,8 @@ type Query struct {
 	// Proven, unless it is zero, is an exit that has just served the client. The request cannot be
 	// repeated, and so prefers that exit to one that may be rejected.
 	Proven Ref
+	// AvoidsLimited says that the request prefers any exit to those that the site may limit.
+	AvoidsLimited bool
 	// Barred has the namespaces whose exits must not be used.
 	Barred []string
 	// Undelayed says that no Crawl-delay of a robots.txt applies to the request.

@@ -81,6 +81,9 @@ func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	if c.request.Proven != (Ref{}) {
 		text += "?"
 	}
+	if c.request.AvoidsLimited {
+		text += "~"
+	}
 	if scope.Separate != nil { // a section or owner with its own limit has its own paused exits
 		text += "!" + scope.Key.Site
 	}
@@ -254,7 +257,7 @@ func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy,
 // rejected.
 func (k *ticket) isLastChoice(p *inventory.Proxy) bool {
 	c := k.candidates
-	isFailing := c.isAvoided(p) || p.Record.Backlog.IsStalled(c.request.Host, c.now)
+	isFailing := c.isAvoided(p) || c.avoidsAsLimited(p) || p.Record.Backlog.IsStalled(c.request.Host, c.now)
 	return isFailing || c.isDistrusted(p) || c.mustNotTryOut(p) || c.isRiskyFor(k.searchUse(), c.standing(anyExitOf(p)))
 }
 

@@ -44,6 +44,8 @@ type Request struct {
 	// Proven, unless it is zero, is the exit that a request which cannot be repeated prefers, because
 	// it has just served the client's connection.
 	Proven exits.Ref
+	// AvoidsLimited replaces Proven at a site that has rejected such a request through its proven exit.
+	AvoidsLimited bool
 	// Barred has the namespaces whose exits the request may not use because of a Site.
 	Barred []string
 	// BarredBy is the error response that says why a Site forbids the request to use the exits of

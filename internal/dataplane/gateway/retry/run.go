@@ -54,7 +54,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client,
 		Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
 		Received: req.Record.Arrived, LastExit: req.LastExit, Proven: req.Proven, PerRequest: perRequestUseOf(req),
-		Repeatable: r.state.Repeat == Always && req.Reason == send.First,
+		Repeatable: r.state.Repeat == Always && req.Reason == send.First, AvoidsLimited: req.AvoidsLimited,
 	})
 
 	// While the first part of a body is still arriving, its rest is a second try, and may cost no more.
