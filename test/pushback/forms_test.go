@@ -23,10 +23,10 @@ func postAfterEachPage(s *setup) {
 }
 
 // Rotation keeps this crawl far below the limit. If the site allows no two requests in a row, the
-// gateway can only learn that from the POSTs that are under way.
+// gateway can only learn that from the first POST.
 func TestAFormAfterEachPageUnderALimitPerAddress(t *testing.T) {
 	const clients = 4
-	for burst, mostLost := range map[float64]int{0: 2 * clients, 1: 0} {
+	for burst, mostLost := range map[float64]int{0: 1, 1: 0} {
 		for _, code := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 			t.Run(fmt.Sprintf("a burst of %v and %d", burst, code), func(t *testing.T) {
 				s := newSetup(0)
@@ -38,7 +38,7 @@ func TestAFormAfterEachPageUnderALimitPerAddress(t *testing.T) {
 				postAfterEachPage(s)
 
 				r := crawlWithGateway(t, *s)
-				if err := (bounds{lost: mostLost, rejected: 4 * mostLost, took: seconds(25)}).check(r); err != nil {
+				if err := (bounds{lost: mostLost, rejected: 12 * mostLost, took: seconds(25)}).check(r); err != nil {
 					t.Errorf("%v; %v", r, err)
 				}
 			})

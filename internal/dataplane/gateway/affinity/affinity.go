@@ -41,17 +41,17 @@ const (
 // that related requests use the same exit.
 type Stage struct {
 	next      pipeline.Stage
-	clock     clock.PassiveClock
+	clock     clock.Clock
 	redirects redirects
 	cookies   *table[*exits.Affinity]
-	strict    strictSites
+	strict    *strictSites
 	browsers  browsers
 	split     splitLogins
 	findings  *findings
 }
 
 // New returns the stage that keeps related requests on one exit, and passes each request to next.
-func New(c clock.PassiveClock, next pipeline.Stage) *Stage {
+func New(c clock.Clock, next pipeline.Stage) *Stage {
 	found := &findings{}
 	return &Stage{
 		next: next, clock: c, redirects: newRedirects(maxEntries), strict: newStrictSites(),
@@ -75,14 +75,8 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if conn != nil && req.Affinity == nil {
 		conn.direct(req, req.Record.Arrived)
 	}
-	if req.Proven != (exits.Ref{}) && s.strict.has(req) {
-		req.Proven, req.AvoidsLimited = exits.Ref{}, true
-	}
 
-	resp, failed := s.next.RoundTrip(ctx, req)
-	if req.Proven != (exits.Ref{}) {
-		s.strict.observe(req, resp, s.clock.Now())
-	}
+	resp, failed := s.send(ctx, req)
 	if failed != nil {
 		return nil, failed
 	}
@@ -99,6 +93,25 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		conn.served(req, resp)
 	}
 	return resp, nil
+}
+
+// send passes req on, and takes its proven exit away if its host rejects two requests in a row.
+func (s *Stage) send(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
+	if req.Proven == (exits.Ref{}) {
+		return s.next.RoundTrip(ctx, req)
+	}
+
+	if ended := s.strict.awaitFirst(ctx, s.clock, req); ended != nil {
+		defer close(ended)
+	}
+	if s.strict.has(req) {
+		req.Proven, req.AvoidsLimited = exits.Ref{}, true
+		return s.next.RoundTrip(ctx, req)
+	}
+
+	resp, failed := s.next.RoundTrip(ctx, req)
+	s.strict.observe(req, resp, s.clock.Now())
+	return resp, failed
 }
 
 func (s *Stage) inSession(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {

@@ -218,3 +218,11 @@ func (s *Site) HasServed(id string) bool { return s != nil && s.exits[id] != nil
 func (s *Site) MayLimit(id string) bool {
 	return s != nil && s.exits[id] != nil && s.exits[id].meter.mayBeLimited
 }
+
+// LastServed returns when the last page was requested through the exit with that ID, or zero.
+func (s *Site) LastServed(id string) time.Time {
+	if s == nil || s.exits[id] == nil {
+		return time.Time{}
+	}
+	return s.exits[id].meter.latest
+}

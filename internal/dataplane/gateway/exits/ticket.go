@@ -2,6 +2,7 @@ package exits
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -214,6 +215,12 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	arePreferred := len(proxies) > 0
 	if !arePreferred {
 		proxies, arePreferred = k.searchTier(&search, most)
+	}
+	if c := k.candidates; c.request.AvoidsLimited { // A new rate knows nothing of the requests before it.
+		known := c.known(k.t.spec.Namespace)
+		slices.SortStableFunc(proxies, func(a, b *inventory.Proxy) int {
+			return known.LastServed(a.Spec.ID).Compare(known.LastServed(b.Spec.ID))
+		})
 	}
 
 	for _, p := range proxies {
