@@ -129,6 +129,7 @@ func (m moment) checkView(x *exit, check *Check) rules.Check {
 		Rejected:     check.rejected,
 		HasWaiting:   len(check.waiting) > 0,
 		HasLogin:     len(check.waiting) > 0 && check.waiting[0].Login != 0,
+		IsSigned:     len(check.waiting) > 0 && check.waiting[0].Link != ownership.Unsigned,
 		LacksControl: check.lacksControl,
 	}
 
@@ -188,7 +189,6 @@ func (m moment) endedCheckView(x *exit, check *Check, answer rules.Answer) rules
 
 	first := check.waiting[0]
 	v.HasExpired = !slices.ContainsFunc(check.waiting, func(r *RejectedTry) bool { return !s.urls.HasExpired(r.url()) })
-	v.IsSigned = first.Link != ownership.Unsigned
 	v.MayBeDead = first.link != rules.LinkTests{}
 	v.IsStuck = first.OwnExit && first.Last
 	v.RefusedInARow = s.urls.RefusedInARow()

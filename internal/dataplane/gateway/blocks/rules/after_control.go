@@ -30,9 +30,8 @@ type EndedCheck struct {
 	RefusedInARow int
 	// HasExpired says that the URLs of all waiting requests state an end that has passed.
 	HasExpired bool
-	// IsSigned says that the URL of the first waiting request has credentials of its own.
-	IsSigned bool
-	// MayBeDead says that this link may be refused through every exit, and gets LinkTests.
+	// MayBeDead says that the first waiting request is for a link that may be refused through every
+	// exit, and gets LinkTests.
 	MayBeDead bool
 	// IsStuck says that this request has a session or a login, and cannot try another exit.
 	IsStuck bool

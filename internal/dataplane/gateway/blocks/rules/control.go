@@ -70,6 +70,8 @@ type Check struct {
 	// HasLogin says that the first request that waits for the control requests has cookies or
 	// credentials.
 	HasLogin bool
+	// IsSigned says that the URL of that request has credentials of its own.
+	IsSigned bool
 	// LacksControl says that the crawl's requests, such as POSTs, cannot be repeated as control requests
 	// to test an exit. Only the front page is left, or a page whose link may work only once.
 	LacksControl bool
@@ -114,7 +116,7 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 		// to the whole group.
 		Name: "group-is-refused-front-page",
 		When: func(v NewCheck) bool {
-			refusedBefore := v.FrontPageWasRefused && (!v.Exit.WasServed || v.LacksControl)
+			refusedBefore := v.FrontPageWasRefused && (!v.Exit.WasServed || v.LacksControl && v.IsSigned)
 			return v.Source == model.FrontPage && (v.Exit.IsOnTrial || refusedBefore)
 		},
 		Then: NoAnswer,
