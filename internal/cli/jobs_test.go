@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -118,18 +119,43 @@ func TestJob_ComparesARunWithItsGoodOnesAndPostsAFailure(t *testing.T) {
 	}
 }
 
-func TestJob_RefusesASecondRunAndListsAKilledOne(t *testing.T) {
-	j := newJobs(t)
-	first := j.epx(t.Context(), slices.Concat([]string{"run", "--inspect"}, j.flags(), []string{"--", "cat"})...)
-	input, err := first.StdinPipe()
-	if err != nil || first.Start() != nil {
-		t.Fatal("the first run has not started: ", err)
+// start runs a script until end is called, which closes its input. It returns once the script has
+// printed a line.
+func (j *jobs) start(script string) (run *exec.Cmd, end func() error) {
+	input, writer, err := os.Pipe()
+	if err != nil {
+		j.t.Fatal(err)
 	}
 	defer input.Close()
-	eventually.True(t, "the run being listed", func() bool {
+	j.t.Cleanup(func() { writer.Close() })
+
+	run = j.epx(j.t.Context(), slices.Concat([]string{"run", "--inspect"}, j.flags(), []string{"--", "sh", "-c", script})...)
+	run.Stdin = input
+	output, err := run.StdoutPipe()
+	if err == nil {
+		err = run.Start()
+	}
+	if err == nil {
+		_, err = fmt.Fscanln(output, new(string))
+	}
+	if err != nil {
+		j.t.Fatal("the run has not started: ", err)
+	}
+	return run, writer.Close
+}
+
+func (j *jobs) awaitOutcome(want summary.Outcome) {
+	eventually.True(j.t, "the run being listed as "+string(want), func() bool {
 		runs := j.runs()
-		return len(runs) == 1 && runs[0].Outcome == summary.Running
+		return len(runs) == 1 && runs[0].Outcome == want
 	})
+}
+
+func TestJob_RefusesASecondRunAndListsAKilledOne(t *testing.T) {
+	j := newJobs(t)
+	// The SIGTERM after the death of epx reaches only the script, and not the crawler that it has started.
+	first, endCrawler := j.start(`exec 3<&0; sh -c 'echo started; exec cat' <&3 & wait`)
+	j.awaitOutcome(summary.Running)
 
 	wantRun(t, j.crawl(1), exit.JobRunning, "the job shop is still running")
 	if out, code := j.command("delete", "job", "shop"); code != exit.JobRunning {
@@ -138,15 +164,24 @@ func TestJob_RefusesASecondRunAndListsAKilledOne(t *testing.T) {
 
 	first.Process.Signal(syscall.SIGKILL)
 	first.Wait()
-	if runs := j.runs(); len(runs) != 1 || runs[0].Outcome != summary.Killed {
-		t.Errorf("the runs are %+v", runs)
-	}
+	wantRun(t, j.crawl(1), exit.JobRunning, "the job shop is still running")
+
+	endCrawler()
+	j.awaitOutcome(summary.Killed)
 	wantRun(t, j.crawl(1), 0, "the job's previous run was killed")
 
 	_, deleted := j.command("delete", "job", "shop")
 	if _, listed := j.command("get", "runs", "shop"); deleted != 0 || listed != exit.NotFound {
 		t.Errorf("the deletion exits with %d, and the listing then with %d", deleted, listed)
 	}
+}
+
+func TestJob_IsNotHeldByADaemonOfAFinishedRun(t *testing.T) {
+	j := newJobs(t)
+	first, _ := j.start(`exec 3<&0; cat <&3 >/dev/null 2>&1 & echo started`)
+	first.Wait()
+
+	wantRun(t, j.crawl(1), 0)
 }
 
 func TestJob_KeepsEvidenceForItsOwnerOnly(t *testing.T) {
@@ -176,8 +211,9 @@ func TestJob_KeepsEvidenceForItsOwnerOnly(t *testing.T) {
 	})
 }
 
-func TestJob_StartsFromItsMemoryAndSavesWhatHasChanged(t *testing.T) {
-	j, earlier := newJobs(t), &sitememory.Memory{}
+// rememberRate gives the job a rate of two requests a second at shop.test.
+func (j *jobs) rememberRate() {
+	t, earlier := j.t, &sitememory.Memory{}
 	earlier.Loaded()
 	key := site.NewIndex([]*site.Spec{{Namespace: "default", Name: "ours", Hosts: []string{"shop.test"}}}).Find("default", "shop.test").Key
 	earlier.SetRate(gatewayapi.Crawl{Namespace: "default", Site: key, Principal: "default"}, "shop.test",
@@ -187,6 +223,11 @@ func TestJob_StartsFromItsMemoryAndSavesWhatHasChanged(t *testing.T) {
 	if err := errors.Join(err, s.Write(t.Context(), store.Batch{Entries: earlier.Changes(true, time.Now()), Epoch: "a"}), s.Close()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestJob_StartsFromItsMemoryAndSavesWhatHasChanged(t *testing.T) {
+	j := newJobs(t)
+	j.rememberRate()
 
 	wantRun(t, j.crawl(40), 0, "the job had remembered a rate of 120/m for each exit at shop.test")
 

@@ -53,7 +53,7 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	// A run that cannot start has a summary too, so that a script does not take that of an earlier
 	// run for it.
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
-	if err := o.beginJob(ctx, d); err != nil {
+	if err := o.beginJob(d); err != nil {
 		return o.publish(ctx, d, err)
 	}
 	return o.publish(ctx, d, o.crawl(ctx, d))

@@ -37,7 +37,7 @@ type jobRun struct {
 
 // beginJob takes the job of --job, if there is one, and gives d the median of its runs. It fails only
 // if the job is running.
-func (o *Options) beginJob(ctx context.Context, d *summary.Document) error {
+func (o *Options) beginJob(d *summary.Document) error {
 	if o.unattended.jobName == "" {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (o *Options) beginJob(ctx context.Context, d *summary.Document) error {
 		return nil
 	}
 
-	unlock, err := r.Lock(ctx)
+	unlock, err := r.Lock()
 	if errors.Is(err, job.ErrRunning) {
 		return exit.WithCode(exit.JobRunning, fmt.Errorf("the command was not started, because %w", err))
 	}

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -70,18 +69,18 @@ func NewDeleteJob(f *factory.Factory) *cobra.Command {
 		Use: "job NAME...", Aliases: []string{"jobs"},
 		Short: "Forget jobs of epx run, with their runs and what they have learned",
 		Args:  cmdline.Names, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, names []string) error { return runDeleteJobs(cmd.Context(), f, names) },
+		RunE: func(_ *cobra.Command, names []string) error { return runDeleteJobs(f, names) },
 	}
 }
 
-func runDeleteJobs(ctx context.Context, f *factory.Factory, names []string) error {
+func runDeleteJobs(f *factory.Factory, names []string) error {
 	jobs, err := existingJobs(names) // A misspelled name deletes nothing.
 	if err != nil {
 		return err
 	}
 
 	for _, j := range jobs {
-		if err := j.Delete(ctx); errors.Is(err, job.ErrRunning) {
+		if err := j.Delete(); errors.Is(err, job.ErrRunning) {
 			return exit.WithCode(exit.JobRunning, err)
 		} else if err != nil {
 			return err

@@ -45,7 +45,7 @@ func runShared(ctx context.Context, o *Options) error {
 	}
 
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
-	if err := o.beginJob(ctx, d); err != nil {
+	if err := o.beginJob(d); err != nil {
 		return o.publish(ctx, d, err)
 	}
 	err := o.crawlShared(ctx, d)

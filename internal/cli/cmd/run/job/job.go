@@ -10,7 +10,6 @@
 package job
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -86,22 +85,22 @@ func (j Job) Exists() bool {
 	return err == nil && info.IsDir()
 }
 
-// Lock creates the job, and keeps other runs out until unlock is called or the process ends. It fails
-// with ErrRunning if another process has the lock.
-func (j Job) Lock(ctx context.Context) (unlock func(), _ error) {
+// Lock creates the job, and keeps other runs out until unlock is called, or until this process and all
+// that it starts meanwhile have ended. It fails with ErrRunning if another process has the lock.
+func (j Job) Lock() (unlock func(), _ error) {
 	if err := j.create(); err != nil {
 		return nil, err
 	}
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockWait)
-	defer cancel()
-	lock := flock.New(filepath.Join(j.dir, lockFile))
-	if _, err := lock.TryLockContext(ctx, lockPoll); errors.Is(err, context.DeadlineExceeded) {
-		return nil, fmt.Errorf("the job %s %w", j.Name, ErrRunning)
-	} else if err != nil {
-		return nil, err
+	for limit := time.Now().Add(lockWait); ; time.Sleep(lockPoll) {
+		unlock, err := tryLock(filepath.Join(j.dir, lockFile))
+		switch {
+		case !errors.Is(err, ErrRunning):
+			return unlock, err
+		case time.Now().After(limit):
+			return nil, fmt.Errorf("the job %s %w", j.Name, err)
+		}
 	}
-	return func() { _ = lock.Close() }, nil // The file has no content.
 }
 
 // create also closes an existing directory to others, because a restored backup may have opened it.
@@ -124,8 +123,8 @@ func (j Job) isRunning() bool {
 }
 
 // Delete removes all that the job has kept. It fails with ErrRunning while a run lasts.
-func (j Job) Delete(ctx context.Context) error {
-	unlock, err := j.Lock(ctx)
+func (j Job) Delete() error {
+	unlock, err := j.Lock()
 	if err != nil {
 		return err
 	}
