@@ -41,7 +41,7 @@ func addCommands(root *cobra.Command, f *factory.Factory) {
 		run.NewForward(f),
 		run.NewCA(f),
 		ban.New(f),
-		ban.NewUnban(f),
+		ban.NewUnban(f, run.ForgetInJobs),
 	)
 	addGroup(root, "Run the operator on this host",
 		host.NewUp(f),

@@ -72,10 +72,10 @@ func connectToRun(run *runrecord.Run) (*API, error) {
 	}, nil
 }
 
-// isAbsent reports whether there is no sign of an installation, not even of a stopped one. Any
+// IsAbsent reports whether there is no sign of an installation, not even of a stopped one. Any
 // kubeconfig is such a sign, because an operator that is down looks like none. It connects to
 // nothing.
-func (in *Installation) isAbsent() bool {
+func (in *Installation) IsAbsent() bool {
 	if in.flags.apiURL != "" || in.flags.namesCluster() || in.program.Plugin {
 		return false
 	}

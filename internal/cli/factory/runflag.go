@@ -96,7 +96,7 @@ func (c *runCommand) chosenRun(cmd *cobra.Command) (runrecord.Run, error) {
 func (c *runCommand) defaultRun() (_ runrecord.Run, ok bool) {
 	f := c.factory
 	isWatched := f.Format == output.Text && output.IsTerminal(f.Out)
-	if c.byDefault == OnlyWithFlag || !isWatched || f.flags.dataDir != "" || !f.Installation.isAbsent() {
+	if c.byDefault == OnlyWithFlag || !isWatched || f.flags.dataDir != "" || !f.Installation.IsAbsent() {
 		return runrecord.Run{}, false
 	}
 

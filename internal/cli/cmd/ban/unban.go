@@ -23,11 +23,17 @@ type UnbanOptions struct {
 	// args has the proxy or the exit address, if there is one.
 	args   []string
 	target string
+	// hasRun says that --run has named the only gateway to change.
+	hasRun       bool
+	forgetInJobs ForgetInJobs
 }
 
+// ForgetInJobs drops what the user's jobs remember about host, and reports whether there was anything.
+type ForgetInJobs func(ctx context.Context, f *factory.Factory, host string) bool
+
 // NewUnban returns the command epx unban.
-func NewUnban(f *factory.Factory) *cobra.Command {
-	o := &UnbanOptions{Factory: f}
+func NewUnban(f *factory.Factory, forgetInJobs ForgetInJobs) *cobra.Command {
+	o := &UnbanOptions{Factory: f, forgetInJobs: forgetInJobs}
 	cmd := &cobra.Command{
 		Use:   "unban [PROXY | EXIT-ADDRESS]",
 		Short: "End cooldowns",
@@ -35,7 +41,8 @@ func NewUnban(f *factory.Factory) *cobra.Command {
 site. Gateways also try the exits again that they have quarantined, and the pools
 and lists that the site has blocked. With --target, the rate that was learned
 for the site is forgotten, and the warning of an unknown block page ends. If the
-site is still down, its requests then fail at once instead of holding the crawl.`,
+site is still down, its requests then fail at once instead of holding the crawl.
+With --target alone, your jobs that are not running forget the site too.`,
 		Example: `  epx unban 203.0.113.9
   epx unban --target shop.example`,
 		Args:              cmdline.AtMostOneArgument,
@@ -44,6 +51,7 @@ site is still down, its requests then fail at once instead of holding the crawl.
 			if o.args, err = withoutCredentials(args); err != nil {
 				return err
 			}
+			o.hasRun = cmd.Flags().Changed("run")
 			return runUnban(cmd.Context(), o)
 		},
 	}
@@ -60,6 +68,11 @@ func runUnban(ctx context.Context, o *UnbanOptions) (err error) {
 	}
 	if o.target, err = cmdline.CanonicalTarget(o.target); err != nil {
 		return err
+	}
+
+	isForWholeSite := len(o.args) == 0 && !o.hasRun
+	if isForWholeSite && o.forgetInJobs(ctx, o.Factory, o.target) && o.Installation.IsAbsent() {
+		return nil
 	}
 	return o.unban(ctx)
 }

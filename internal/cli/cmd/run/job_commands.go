@@ -1,6 +1,7 @@
 package run
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -88,6 +89,24 @@ func runDeleteJobs(f *factory.Factory, names []string) error {
 		fmt.Fprintf(f.Out, "Deleted the job %s.\n", j.Name)
 	}
 	return nil
+}
+
+// ForgetInJobs drops what the user's jobs remember about host, and reports whether any has forgotten
+// something. It warns about the jobs that it cannot change.
+func ForgetInJobs(ctx context.Context, f *factory.Factory, host string) (anyHasForgotten bool) {
+	jobs, _ := job.All() // A user without a state directory has no jobs.
+	for _, j := range jobs {
+		switch hasForgotten, err := j.ForgetSite(ctx, host); {
+		case errors.Is(err, job.ErrRunning):
+			fmt.Fprintf(f.Notes, "The job %s is running, so it needs --run.\n", j.Name)
+		case err != nil:
+			output.Warn(f.Notes, fmt.Sprintf("the job %s may still remember %s: %v", j.Name, host, err))
+		case hasForgotten:
+			fmt.Fprintf(f.Out, "The job %s has forgotten %s.\n", j.Name, host)
+			anyHasForgotten = true
+		}
+	}
+	return anyHasForgotten
 }
 
 func existingJobs(names []string) (jobs []job.Job, _ error) {

@@ -5,8 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
@@ -26,6 +28,34 @@ func (j Job) LoadMemory(ctx context.Context, m *sitememory.Memory) error {
 		err = errors.Join(fmt.Errorf("%s was damaged, so a new one was begun", j.memoryFile()), os.Remove(loaded.SetAside))
 	}
 	return errors.Join(err, s.Close())
+}
+
+// ForgetSite drops what the job remembers about host, and reports whether there was anything. It fails
+// with ErrRunning while a run lasts.
+func (j Job) ForgetSite(ctx context.Context, host string) (hasForgotten bool, _ error) {
+	if _, err := os.Stat(j.memoryFile()); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	unlock, err := j.Lock()
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+
+	var m sitememory.Memory
+	if err := j.LoadMemory(ctx, &m); err != nil {
+		return false, err
+	}
+	// Only a run has the job's Sites. One of them may join a domain and its subdomains.
+	m.Forget("", func(_, other string) bool {
+		isSameSite := strings.HasSuffix("."+host, "."+other) || strings.HasSuffix(other, "."+host)
+		hasForgotten = hasForgotten || isSameSite
+		return isSameSite
+	})
+	if !hasForgotten {
+		return false, nil
+	}
+	return true, j.SaveMemory(ctx, &m)
 }
 
 // SaveMemory stores m, which LoadMemory has filled.
