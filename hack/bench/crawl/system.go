@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"os"
+	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
@@ -48,9 +49,10 @@ func (s *system) cooldowns(ctx context.Context, host string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	var all []json.RawMessage
+	var all []map[string]string
 	err = json.Unmarshal([]byte(out), &all)
-	return len(all), err
+	isPauseOrRefusal := func(item map[string]string) bool { return item["until"] == "" }
+	return len(slices.DeleteFunc(all, isPauseOrRefusal)), err
 }
 
 // createdIn counts the Proxies that a pool has ever created.

@@ -24,6 +24,9 @@ func NewCooldowns(f *factory.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cooldowns", Aliases: []string{"cooldown", "bans"},
 		Short: "List the exits that are in cooldown, and for which sites", Args: cmdline.NoArguments,
+		Long: `List the exits that are in cooldown, and for which sites. Exits that are paused,
+resting or refused follow. They have no end, because they return once the site
+serves them. A refusal is remembered for a week.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCooldowns(cmd.Context(), o) },
 	}
 	cmd.Flags().StringVar(&o.target, "target", "", "list only the cooldowns that apply to this `HOST`")
@@ -37,7 +40,7 @@ type cooldownItem struct {
 	ExitAddress string    `json:"exitAddress,omitempty"`
 	Target      string    `json:"target,omitempty"`
 	Result      string    `json:"result"`
-	Until       time.Time `json:"until"`
+	Until       time.Time `json:"until,omitzero"`
 }
 
 func runCooldowns(ctx context.Context, o *CooldownsOptions) error {
@@ -63,10 +66,20 @@ func runCooldowns(ctx context.Context, o *CooldownsOptions) error {
 		})
 	}
 
+	avoided, err := readAvoided(ctx, o, c, target)
+	if err != nil {
+		output.Warn(o.Notes, "the list may lack paused and refused exits: "+err.Error())
+	}
+	items = append(items, withoutListed(avoided, items)...)
+
 	return output.List(o.Streams, items, "There are no cooldowns.", "PROXY EXIT TARGET RESULT ENDS ADDRESS", func(cd cooldownItem) []any {
+		var ends string
+		if !cd.Until.IsZero() {
+			ends = output.Remaining(cd.Until)
+		}
 		return []any{
 			o.Installation.Shorten(cd.Proxy), cd.ExitAddress,
-			cmp.Or(cd.Target, "*"), cd.Result, output.Remaining(cd.Until), cd.Address,
+			cmp.Or(cd.Target, "*"), cd.Result, ends, cd.Address,
 		}
 	})
 }
