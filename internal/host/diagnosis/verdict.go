@@ -32,16 +32,18 @@ var causes = []gatewayapi.Conclusion{
 const (
 	useOtherAddresses = "add other addresses"
 	replaceAddresses  = "replace the refused addresses"
-	fetchAgain        = "fetch any lost URLs again"
+	fetchAgain        = "fetch the lost URLs again"
+	leaveOut          = "leave those URLs out of the crawl"
+	runAgain          = "run the crawl again once it is back"
 )
 
 var actions = map[gatewayapi.Conclusion]string{
-	gatewayapi.Down:      "run the crawl again once it is back",
+	gatewayapi.Down:      runAgain,
 	gatewayapi.Firewalls: replaceAddresses,
 	gatewayapi.Bans:      replaceAddresses,
 	gatewayapi.Testing:   useOtherAddresses,
 	gatewayapi.Failing:   "test the proxies against it with epx check",
-	gatewayapi.Forbids:   "leave those URLs out of the crawl",
+	gatewayapi.Forbids:   leaveOut,
 	gatewayapi.Recovered: fetchAgain,
 	gatewayapi.Errs:      fetchAgain,
 }
@@ -123,10 +125,24 @@ func withoutOtherCauses(clause string) string {
 	return clause
 }
 
-// Remedy returns the whole sentence, and the command for its action if there is one. confirmedRate is
-// a client.RememberedSite.RatePerExit, or "".
-func (v Verdict) Remedy(in Installation, confirmedRate string) Remedy {
-	f, rate := v.Finding, cmp.Or(confirmedRate, v.LearnedRate)
+// Ending is what only the end of a crawl shows about a site.
+type Ending struct {
+	// ConfirmedRate is a client.RememberedSite.RatePerExit, or "".
+	ConfirmedRate string
+	// LostNothing says that the crawl is known to have got every URL of the site in the end.
+	LostNothing bool
+}
+
+// actionsForLosses do nothing for a crawl that has got all of its URLs.
+var actionsForLosses = []string{fetchAgain, leaveOut, runAgain}
+
+// Remedy returns the whole sentence, and the command for its action if there is one.
+func (v Verdict) Remedy(in Installation, end Ending) Remedy {
+	if end.LostNothing && slices.Contains(actionsForLosses, v.Action) {
+		v.Action = "none of its URLs was lost"
+	}
+
+	f, rate := v.Finding, cmp.Or(end.ConfirmedRate, v.LearnedRate)
 	limitsExits := f.Conclusion == string(gatewayapi.Limits) && !f.Login && f.Section == ""
 	switch {
 	case f.ForbiddenPath != "":
@@ -139,7 +155,7 @@ func (v Verdict) Remedy(in Installation, confirmedRate string) Remedy {
 
 	flag := "--rate-per-exit " + rate
 	advice, purpose := flag+" stays below its limit", "To stay below its limit, "
-	if confirmedRate == "" { // In a short crawl, a burst lifts the learned rate above the limit.
+	if end.ConfirmedRate == "" { // In a short crawl, a burst lifts the learned rate above the limit.
 		advice, purpose = "no rate is confirmed yet, so try "+flag+" or less", "No rate is confirmed yet. To try the learned one, "
 	}
 	if in.Kind == Run {

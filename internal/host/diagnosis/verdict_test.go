@@ -31,10 +31,21 @@ func TestVerdict_HasOneCauseAndOneAction(t *testing.T) {
 	} {
 		row := client.ActivityRow{Key: "shop.example", Findings: c.findings, Pacing: []client.PacedTarget{{LearnedPerExit: "130/m"}}}
 
-		got := Describe(&row, path.Base).Verdict.Remedy(Installation{Kind: Run}, c.confirmedRate)
+		got := Describe(&row, path.Base).Verdict.Remedy(Installation{Kind: Run}, Ending{ConfirmedRate: c.confirmedRate})
 
 		if want := (Remedy{Text: "shop.example " + c.want}); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestVerdict_AsksForNoURLIfNoneWasLost(t *testing.T) {
+	for _, conclusion := range []string{"down", "forbids", "recovered", "errs"} {
+		row := client.ActivityRow{Key: "shop.example", Findings: []client.SiteFinding{{Conclusion: conclusion}}}
+		v := Describe(&row, path.Base).Verdict
+
+		if got := v.Remedy(Installation{Kind: Run}, Ending{LostNothing: true}).Text; got != v.Cause+"; none of its URLs was lost" {
+			t.Errorf("%s: got %q", conclusion, got)
 		}
 	}
 }

@@ -227,5 +227,5 @@ func (o *Options) summarizeShared(
 	}
 	learned, _ := g.API.Memory(ctx, d.StartedAt) // The gateway may be of an earlier release.
 	d.Learned = slices.DeleteFunc(learned, func(s client.RememberedSite) bool { return !f.HasHost(s.Target) })
-	summarizeSites(notes, sites, d.Learned, installation)
+	summarizeSites(notes, sites, d, f.w.losses.Report().List, installation)
 }

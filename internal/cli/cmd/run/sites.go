@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -18,10 +22,13 @@ import (
 const mostNamedAddresses = 10
 
 // summarizeSites gives each troubled site one cause and one action, and names the refused addresses.
-func summarizeSites(w io.Writer, sites report.TroubledSites, learned []client.RememberedSite, in diagnosis.Installation) {
+func summarizeSites(w io.Writer, sites report.TroubledSites, d *summary.Document, lost losses.List, in diagnosis.Installation) {
 	sites = slices.DeleteFunc(sites, func(s diagnosis.Site) bool { return s.Verdict.Cause == "" })
 	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
-		remedy := site.Verdict.Remedy(in, confirmedRate(learned, site.Host))
+		remedy := site.Verdict.Remedy(in, diagnosis.Ending{
+			ConfirmedRate: confirmedRate(d.Learned, site.Host),
+			LostNothing:   d.Inspected && !d.Incomplete && !mayHaveLost(lost, site.Host),
+		})
 		fmt.Fprintln(w, "epx:", output.Printable(remedy.Text, ""))
 		if remedy.Command != "" {
 			fmt.Fprintln(w, "epx:  ", output.Printable(remedy.Command, ""))
@@ -31,13 +38,21 @@ func summarizeSites(w io.Writer, sites report.TroubledSites, learned []client.Re
 		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "limited, banned or failed")
 	}
 
-	refusing := slices.DeleteFunc(slices.Clone(learned), func(s client.RememberedSite) bool { return len(s.Refused) == 0 })
+	refusing := slices.DeleteFunc(slices.Clone(d.Learned), func(s client.RememberedSite) bool { return len(s.Refused) == 0 })
 	for _, site := range refusing[:min(len(refusing), mostSummarizedSites)] {
 		fmt.Fprintln(w, "epx:", output.Printable(describeRefused(&site), ""))
 	}
 	if more := len(refusing) - mostSummarizedSites; more > 0 {
 		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "refused addresses")
 	}
+}
+
+// mayHaveLost also holds if some losses have no known URL.
+func mayHaveLost(lost losses.List, host string) bool {
+	return lost.Unlisted > 0 || slices.ContainsFunc(lost.URLs, func(loss losses.Loss) bool {
+		u, err := url.Parse(publicPart(loss.URL))
+		return err != nil || u.Host == "" || message.CanonicalHost(u.Hostname()) == host
+	})
 }
 
 func confirmedRate(learned []client.RememberedSite, host string) string {

@@ -132,7 +132,7 @@ func (o *Options) summarize(
 	if d.Learned, err = c.Memory(ctx, d.StartedAt); err != nil {
 		return err
 	}
-	summarizeSites(notes, sites, d.Learned, ownGateway)
+	summarizeSites(notes, sites, d, w.losses.Report().List, ownGateway)
 	return summarizeBudgets(ctx, in, c, notes)
 }
 
