@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// wording has a clause in the words for strong evidence, and in those for weak evidence. The second
-// names the other causes. Neither may contain a semicolon, because semicolons separate clauses.
+// wording has a clause in the words for strong evidence, and in those for weak evidence. Neither may
+// contain a semicolon, because semicolons separate clauses.
 type wording struct{ certain, hedged string }
 
 // say replaces each {name} by the value that follows that name in values.
@@ -35,35 +35,35 @@ func confidenceOf(f client.SiteFinding) confidence {
 
 // findingWords has the words for the gateways' conclusions. Only a gateway has their evidence,
 // whose table is in blocks/internal/findings/confidence.go.
-var findingWords = map[gatewayapi.Conclusion]wording{
+var findingWords = map[gatewayapi.Conclusion]struct{ claim, aside wording }{
 	gatewayapi.Down: {
-		"has been down for {span}{sign}",
-		"seems to have been down for {span}{sign}, unless it limits or has banned every exit",
+		claim: wording{"has been down for {span}{sign}", "seems to have been down for {span}{sign}"},
+		aside: wording{hedged: ", unless it limits or has banned every exit"},
 	},
 	gatewayapi.Failing: {
-		"has kept failing through {exits} for {span}{sign}, which the gateway pauses",
-		"has kept failing through {exits} for {span}{sign}, which the gateway pauses, but the proxies may be the cause",
+		claim: wording{"has kept failing through {exits} for {span}{sign}", "has kept failing through {exits} for {span}{sign}"},
+		aside: wording{", which the gateway pauses", ", which the gateway pauses, but the proxies may be the cause"},
 	},
-	gatewayapi.Recovered: {
+	gatewayapi.Recovered: {claim: wording{
 		"came back {span} ago, after rejecting every exit{sign}",
 		"probably came back {span} ago, after rejecting the exits that were tried{sign}",
-	},
+	}},
 	gatewayapi.Bans: {
-		"{bans}{sign}",
-		"probably {bans}{sign}, unless that is the penalty of its limit",
+		claim: wording{"{bans}{sign}", "probably {bans}{sign}"},
+		aside: wording{hedged: ", unless that is the penalty of its limit"},
 	},
 	gatewayapi.Firewalls: {
-		"firewalls banned addresses{sign}",
-		"may firewall banned addresses{sign}, unless the site or the proxies are slow or failing",
+		claim: wording{"firewalls banned addresses{sign}", "may firewall banned addresses{sign}"},
+		aside: wording{hedged: ", unless the site or the proxies are slow or failing"},
 	},
-	gatewayapi.Forbids: {
+	gatewayapi.Forbids: {claim: wording{
 		"forbids some URLs{sign} through exits that work",
 		"probably forbids some URLs{sign} through exits that work",
-	},
-	gatewayapi.Errs: {
+	}},
+	gatewayapi.Errs: {claim: wording{
 		"fails for some URLs or at random{sign}",
 		"has had failed tries{sign} whose cause is not known",
-	},
+	}},
 }
 
 var (
@@ -90,7 +90,7 @@ const triesOfRequest = 4
 // The inferences.
 var (
 	failsEveryRequest = inference{
-		wording{"fails every request{sign}", "seems to fail every request{sign}, unless the proxies do"},
+		wording{"fails every request{sign}", "seems to fail every request{sign}"},
 		func(d describer) confidence {
 			row := d.row
 			switch {

@@ -12,7 +12,7 @@ import (
 
 // conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several
 // namespaces, the one with the latest stated end counts, or else the oldest.
-func (d describer) conclusions() (clauses []string) {
+func (d describer) conclusions() (clauses []clause) {
 	order := []gatewayapi.Conclusion{
 		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls,
 		gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
@@ -66,23 +66,29 @@ func (d describer) outdated(f client.SiteFinding) bool {
 		})
 }
 
-func (d describer) conclusion(f client.SiteFinding) string {
-	sign := forSection(f.Section) + note(f.Sign)
+func (d describer) conclusion(f client.SiteFinding) clause {
+	c, sign := gatewayapi.Conclusion(f.Conclusion), forSection(f.Section)+note(f.Sign)
 	exits := "some exits"
 	if f.PausedExits > 0 {
 		exits = counted(f.PausedExits, "exit", "exits")
 	}
-	if f.ForbiddenPath != "" {
-		return mayBeForbidden(f)
-	}
 
-	switch c := gatewayapi.Conclusion(f.Conclusion); c {
-	case gatewayapi.Down, gatewayapi.Failing, gatewayapi.Recovered, gatewayapi.Bans,
-		gatewayapi.Firewalls, gatewayapi.Forbids, gatewayapi.Errs:
-		return findingWords[c].say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds),
+	switch words, hasWords := findingWords[c]; {
+	case f.ForbiddenPath != "":
+		return mayBeForbidden(f)
+	case c == gatewayapi.Testing:
+		return withOutlook("has refused "+exits+" for "+span(f.Seconds)+sign, f.Seconds)
+	case hasWords:
+		claim := words.claim.say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds),
 			"{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
-	case gatewayapi.Testing:
-		return "has refused " + exits + " for " + span(f.Seconds) + sign + outlook(f.Seconds)
+		return clause{claim, words.aside.say(confidenceOf(f))}
+	}
+	return clause{claim: d.plainConclusion(f, sign)}
+}
+
+// plainConclusion words a finding that needs no aside.
+func (d describer) plainConclusion(f client.SiteFinding, sign string) string {
+	switch gatewayapi.Conclusion(f.Conclusion) {
 	case gatewayapi.Limits:
 		return d.limit(f)
 	case gatewayapi.ClientsLeave:
@@ -109,23 +115,23 @@ func (d describer) conclusion(f client.SiteFinding) string {
 }
 
 // mayBeForbidden names all causes of a run of refused URLs.
-func mayBeForbidden(f client.SiteFinding) string {
+func mayBeForbidden(f client.SiteFinding) clause {
 	refused := "has refused several URLs below " + f.ForbiddenPath + note(f.Sign)
 	if f.Login {
-		return refused + ", so they may be forbidden, or the login may have expired or met a rate limit"
+		return clause{refused, ", so they may be forbidden, or the login may have expired or met a rate limit"}
 	}
-	return refused + ", so they may be forbidden or missing, or the exits may be banned or limited"
+	return clause{refused, ", so they may be forbidden or missing, or the exits may be banned or limited"}
 }
 
 // probableBanAfter is from when on a refusal is called a probable ban. Most limits end sooner.
 const probableBanAfter = time.Minute
 
-// outlook says what a refusal that has lasted so long means.
-func outlook(seconds float64) string {
+// withOutlook adds what a refusal that has lasted so long means.
+func withOutlook(refusal string, seconds float64) clause {
 	if seconds >= probableBanAfter.Seconds() {
-		return ", so it has probably banned those addresses"
+		return clause{claim: refusal + ", so it has probably banned those addresses"}
 	}
-	return ", and the gateway tests whether that lasts"
+	return clause{refusal, ", and the gateway tests whether that lasts"}
 }
 
 // concluded reports whether a gateway has come to one of those conclusions.

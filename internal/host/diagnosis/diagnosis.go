@@ -81,11 +81,15 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		d.seen = *row.Inspected
 	}
 
+	ofPlatform := d.platformClauses()
+	behaviour := slices.Concat(d.conclusions(), []clause{d.deadHost()}, claims(d.blockedGroups(), d.bannedGroups(), d.banRate()))
+	effects := slices.Concat(d.prohibitions(), claims(d.bans()), d.blockedRequests(),
+		claims(d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier()), []clause{d.unserved(), d.noWholePage()})
+
 	s := Site{
-		Host:      row.Key,
-		Behaviour: join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
-		Effects: join(d.prohibitions(), d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(),
-			d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), refusesHandshake.about(d)),
+		Host:         row.Key,
+		Behaviour:    inFull(behaviour...),
+		Effects:      join(inFull(effects...), d.waits(), refusesHandshake.about(d)),
 		Evidence:     Evidence(row),
 		Conclusions:  describer{row: row}.conclusionNames(),
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
@@ -99,7 +103,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		proxyRefusal: d.proxyRefusal(),
 		uninspected:  d.uninspected(),
 		Platform:     d.platform(),
-		ofPlatform:   join(d.platformClauses()...),
+		ofPlatform:   inFull(ofPlatform...),
 	}
 	if s.Platform != "" && s.Behaviour == "" { // The other figures are those of one host.
 		s.Effects = join(d.pace(), d.waits())
@@ -109,7 +113,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		s.Behaviour = ""
 		s.Effects = join(d.cooldowns(), d.tier(), d.waits())
 	}
-	s.Verdict = d.verdict(&s)
+	s.Verdict = d.verdict(ofPlatform, behaviour, effects)
 	return s
 }
 

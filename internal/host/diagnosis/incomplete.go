@@ -32,9 +32,9 @@ func incomplete(row *client.ActivityRow) int64 {
 }
 
 // noWholePage is for a site that responds normally, while every body breaks off or every client leaves.
-func (d describer) noWholePage() string {
+func (d describer) noWholePage() clause {
 	if d.seen.OK > 0 || incomplete(d.row) == 0 {
-		return ""
+		return clause{}
 	}
-	return "responses begin, but no page reaches its client whole" + seeFailedRequests
+	return clause{"responses begin, but no page reaches its client whole", seeFailedRequests}
 }

@@ -21,10 +21,12 @@ func (d describer) platform() string {
 }
 
 // platformClauses puts the findings about platforms into words. Each clause has its own subject.
-func (d describer) platformClauses() (clauses []string) {
+func (d describer) platformClauses() (clauses []clause) {
 	for _, f := range d.row.Findings {
 		if isAboutPlatform(f) {
-			clauses = append(clauses, fmt.Sprintf("%s (%s) %s", f.Platform, hostsSuchAs(f), d.conclusion(f)))
+			c := d.conclusion(f)
+			c.claim = fmt.Sprintf("%s (%s) %s", f.Platform, hostsSuchAs(f), c.claim)
+			clauses = append(clauses, c)
 		}
 	}
 	return clauses

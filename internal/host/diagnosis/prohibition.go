@@ -17,14 +17,13 @@ func Prohibition(g client.BlockedGroup, shorten func(string) string) string {
 }
 
 // prohibitions has a clause for each vendor that does not allow the site.
-func (d describer) prohibitions() string {
-	var clauses []string
+func (d describer) prohibitions() (clauses []clause) {
 	for _, g := range d.row.BlockedGroups {
 		if g.ByVendor {
-			clauses = append(clauses, Prohibition(g, d.shorten))
+			clauses = append(clauses, clause{claim: Prohibition(g, d.shorten)})
 		}
 	}
-	return join(clauses...)
+	return clauses
 }
 
 // blockedBySite returns the groups that the site itself refuses.

@@ -22,11 +22,15 @@ func (d describer) rule() string {
 }
 
 // deadHost is for a site whose requests all fail, before a gateway has a finding about it.
-func (d describer) deadHost() string {
+func (d describer) deadHost() clause {
 	if len(d.row.Rejections) == 0 || !gatewayapi.IsSitesSign(d.row.Rejections[0].Sign) {
-		return ""
+		return clause{}
 	}
-	return failsEveryRequest.about(d, "{sign}", note(d.row.Rejections[0].Sign))
+	c := failsEveryRequest.evidence(d)
+	return clause{
+		claim: failsEveryRequest.say(c, "{sign}", note(d.row.Rejections[0].Sign)),
+		aside: wording{hedged: ", unless the proxies do"}.say(c),
+	}
 }
 
 func (d describer) blockedGroups() string {
@@ -117,7 +121,7 @@ func (d describer) bans() string {
 
 // blockedRequests says how many of the site's rejections reach the crawler. Without a finding or a
 // ban, it also guesses their cause.
-func (d describer) blockedRequests() string {
+func (d describer) blockedRequests() []clause {
 	seen := d.seen
 	ended := func(requests int64, how string) string {
 		if requests <= 0 {
@@ -134,18 +138,18 @@ func (d describer) blockedRequests() string {
 		if how != "" {
 			forbidden = seen.Forbidden
 		}
-		return join(ended(forbidden, how), ended(seen.Banned-forbidden+seen.RateLimited, "end blocked"),
+		return claims(ended(forbidden, how), ended(seen.Banned-forbidden+seen.RateLimited, "end blocked"),
 			ended(seen.ServerErrors, "end with a server error"))
 	case d.row.Bans > 0 || len(blockedBySite(d.row)) > 0:
-		return ""
+		return nil
 	case seen.Banned > 0 && (d.bannablePages() <= 0 || d.row.ExitsInCooldown > 0):
-		return ended(seen.Banned, "end blocked"+d.rule())
+		return claims(ended(seen.Banned, "end blocked"+d.rule()))
 	case seen.Banned > 0:
-		return ended(seen.Banned, "end blocked"+d.rule()+" but no exit is banned, so those URLs are probably forbidden")
+		return claims(ended(seen.Banned, "end blocked"+d.rule()+" but no exit is banned, so those URLs are probably forbidden"))
 	case seen.BannedShare > 0:
-		return Share(seen.BannedShare) + " of the tries are blocked" + d.rule() + " and sent again through another exit"
+		return claims(Share(seen.BannedShare) + " of the tries are blocked" + d.rule() + " and sent again through another exit")
 	}
-	return ""
+	return nil
 }
 
 func (d describer) cooldowns() string {
@@ -268,11 +272,11 @@ func (d describer) tier() string {
 	return ""
 }
 
-// seeFailedRequests is the advice in a Site's Effects that needs a running gateway.
+// seeFailedRequests is an aside, because it needs a running gateway.
 const seeFailedRequests = " (epx requests --result failed says why)"
 
 // unserved counts the requests that no group has carried.
-func (d describer) unserved() string {
+func (d describer) unserved() clause {
 	const mostListed = 8
 	unserved := d.row.Requests
 	for _, g := range d.row.Groups {
@@ -280,7 +284,11 @@ func (d describer) unserved() string {
 	}
 
 	if unserved <= 0 || len(d.row.Groups) >= mostListed {
-		return ""
+		return clause{}
 	}
-	return counted(unserved, "request", "requests") + " failed before a try" + cmp.Or(note(d.row.BudgetRefusal), seeFailedRequests)
+	failed := counted(unserved, "request", "requests") + " failed before a try"
+	if d.row.BudgetRefusal != "" {
+		return clause{claim: failed + note(d.row.BudgetRefusal)}
+	}
+	return clause{failed, seeFailedRequests}
 }

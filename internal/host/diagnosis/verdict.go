@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -48,11 +47,9 @@ var actions = map[gatewayapi.Conclusion]string{
 	gatewayapi.Errs:      fetchAgain,
 }
 
-// otherCauses begin the part of a hedged clause that names further explanations.
-var otherCauses = []string{", unless ", ", but ", ", which the gateway ", ", and the gateway tests ", ", so they may be "}
-
-// verdict takes the description s of the same row.
-func (d describer) verdict(s *Site) Verdict {
+// verdict takes the clauses of the row's Site.
+func (d describer) verdict(ofPlatform, behaviour, effects []clause) Verdict {
+	host := d.row.Key
 	f, hasFinding := d.leadingFinding()
 	v := Verdict{Finding: f, LearnedRate: d.learnedRate()}
 	refusedGroups := cmp.Or(d.bannedGroups(), d.blockedGroups())
@@ -62,23 +59,22 @@ func (d describer) verdict(s *Site) Verdict {
 	switch {
 	case d.concluded(gatewayapi.RuleMatchesAll): // The warning has the cause and the remedy.
 		return Verdict{}
-	case s.ofPlatform != "":
-		return Verdict{Cause: firstClause(s.ofPlatform)}
+	case len(ofPlatform) > 0:
+		return Verdict{Cause: firstClaim(ofPlatform)}
 	case refusedGroups != "" && !explainsGroups:
-		v = Verdict{Cause: s.Host + " " + refusedGroups, Action: useOtherAddresses}
+		v = Verdict{Cause: host + " " + refusedGroups, Action: useOtherAddresses}
 	case f.Conclusion == string(gatewayapi.Errs) && v.LearnedRate != "":
 		// A crawl that starts from a remembered rate has too few rejections to show the limit again.
 		v.Finding.Conclusion = string(gatewayapi.Limits)
-		v.Cause = s.Host + " was paced at a learned rate" + note(f.Sign)
+		v.Cause = host + " was paced at a learned rate" + note(f.Sign)
 	case hasFinding:
-		v.Cause = s.Host + " " + withoutOtherCauses(d.conclusion(f))
+		v.Cause = host + " " + d.conclusion(f).claim
 		v.Action = actions[gatewayapi.Conclusion(f.Conclusion)]
-	case s.Behaviour != "":
-		v.Cause = s.Host + " " + withoutOtherCauses(firstClause(s.Behaviour))
+	case firstClaim(behaviour) != "":
+		v.Cause = host + " " + firstClaim(behaviour)
 	default:
-		effects := strings.ReplaceAll(strings.ReplaceAll(s.Effects, seeFailedRequests, ""), s.waits, "")
-		if clause := cmp.Or(s.uninspected, firstClause(effects)); clause != "" {
-			v.Cause = s.Host + ": " + clause
+		if effect := cmp.Or(d.uninspected(), firstClaim(effects), refusesHandshake.about(d)); effect != "" {
+			v.Cause = host + ": " + effect
 		}
 		return v
 	}
@@ -111,18 +107,6 @@ func (d describer) learnedRate() string {
 		}
 	}
 	return ""
-}
-
-func firstClause(clauses string) string {
-	first, _, _ := strings.Cut(strings.TrimPrefix(clauses, "; "), "; ")
-	return first
-}
-
-func withoutOtherCauses(clause string) string {
-	for _, start := range otherCauses {
-		clause, _, _ = strings.Cut(clause, start)
-	}
-	return clause
 }
 
 // Ending is what only the end of a crawl shows about a site.

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -46,6 +47,21 @@ func TestVerdict_AsksForNoURLIfNoneWasLost(t *testing.T) {
 
 		if got := v.Remedy(Installation{Kind: Run}, Ending{LostNothing: true}).Text; got != v.Cause+"; none of its URLs was lost" {
 			t.Errorf("%s: got %q", conclusion, got)
+		}
+	}
+}
+
+func TestVerdict_KeepsNamesThatLookLikeAHedge(t *testing.T) {
+	const name = "/cheap, but good; new"
+	for _, row := range []client.ActivityRow{
+		{Findings: []client.SiteFinding{{Conclusion: "bans", Sign: "403", Section: name, Unsure: true}}},
+		{Findings: []client.SiteFinding{{Conclusion: "forbids", Sign: "403", ForbiddenPath: name}}},
+		{Pacing: []client.PacedTarget{{LearnedPerExit: "130/m", Section: name}}},
+	} {
+		got := Describe(&row, path.Base).Verdict.Cause
+
+		if !strings.Contains(got, name) || strings.Contains(got, "unless") || strings.Contains(got, "may be") {
+			t.Errorf("got %q", got)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func WhyWaiting(sites []client.ActivityRow, shorten func(string) string) string 
 		Host:       row.Key,
 		ofPlatform: whole.ofPlatform,
 		Behaviour:  whole.Behaviour,
-		Effects:    join(d.prohibitions(), d.cooldowns(), d.pace(), d.queues()),
+		Effects:    join(inFull(d.prohibitions()...), d.cooldowns(), d.pace(), d.queues()),
 	}
 	if len(queued) == 1 {
 		return site.Sentence()
