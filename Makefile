@@ -408,6 +408,10 @@ bench-worlds: ## Crawl generated sites in simulated time.
 	  $(if $(BASE),-gateway-worlds $(or $(WORLDS),142)) \
 	  -schedule $(or $(SCHEDULE),0) -schedules $(or $(SCHEDULES),1) -saved dist/worlds $(if $(filter 1,$(TRACE)),-trace) $(if $(filter 1,$(ALL)),-all)
 
+.PHONY: bench-nights
+bench-nights: ## Crawl nginx on nine nights, with a shifted clock.
+	$(GO) run ./hack/bench/nights -row '$(ROW)'
+
 .PHONY: bench-pace
 bench-pace: controlplane ## Measure pacing under faults, and the cost of 10,000 Sites.
 	$(GO) run ./hack/bench/crawl -mode limits
