@@ -94,11 +94,16 @@ func TestNights_AfterTheFirstHaveAQuarterOfItsRejections(t *testing.T) {
 	}{{2, 5, 503}, {2, 5, 429}, {2, 0, 503}, {2, 10, 503}, {2, 20, 429}, {1, 5, 503}, {5, 0, 429}, {5, 10, 503}, {40.0 / 60, 3, 429}} {
 		t.Run(fmt.Sprintf("%+v", limit), func(t *testing.T) {
 			if i > 0 {
-				tier.Full(t, "each limit has seven crawls")
+				tier.Full(t, "each limit has a week of crawls")
 			}
 			n := nights{t: t}
 			first := n.crawl(nightOf(0, nginx(limit.rate, limit.burst, limit.code)))
-			for night := 1; night < 7; night++ {
+			// With the largest burst, a later crawl ends before it meets the limit, so nothing renews the week.
+			count := 9
+			if limit.burst == 20 {
+				count = 7
+			}
+			for night := 1; night < count; night++ {
 				r := n.crawl(nightOf(night, nginx(limit.rate, limit.burst, limit.code)))
 				wantAllPagesWithin(t, r, scaled(first.lastPage, 1.15))
 				if 4*r.rejected > first.rejected {
@@ -106,6 +111,23 @@ func TestNights_AfterTheFirstHaveAQuarterOfItsRejections(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestNights_ACrawlOfSevenSecondsConfirmsItsRate(t *testing.T) {
+	for _, code := range []int{503, 429} {
+		night := func(seed int) *setup {
+			s := nightOf(seed, bucket(2, 5, status(code)))
+			s.pages, s.members, s.clients, s.pageTime = 54, 3, 4, 60*time.Millisecond
+			return s
+		}
+		n := nights{t: t}
+		first, second := n.crawl(night(0)), n.crawl(night(1))
+
+		wantAllPagesWithin(t, second, scaled(first.lastPage, 1.15))
+		if 4*second.rejected > first.rejected {
+			t.Errorf("%d: the second night has %d rejections, after %d in the first", code, second.rejected, first.rejected)
+		}
 	}
 }
 
@@ -276,6 +298,21 @@ func TestNights_RandomRejectionsRarelyLeaveARate(t *testing.T) {
 		if remembered > 2 {
 			t.Errorf("%d by chance has left a rate in %d of 6 nights", code, remembered)
 		}
+	}
+}
+
+func TestNights_RandomRejectionsDoNotRenewALiftedLimit(t *testing.T) {
+	tier.Full(t, "it has nine crawls")
+	n := nights{t: t}
+	n.crawl(nightOf(0, bucket(2, 5, status(503))))
+
+	for night := range 8 {
+		s := nightOf(night, nil)
+		s.model = byChance(s.random, 0.1, status(503))
+		n.crawl(s)
+	}
+	if n.remembersRate() {
+		t.Errorf("the store still has %s", n.stored)
 	}
 }
 

@@ -44,9 +44,10 @@ type lesson struct {
 	rate *gatewayapi.LearnedRate
 	// isNews says that the Scheduler has not passed rate on yet.
 	isNews bool
-	// excess is how many turns each exit has had beyond what rate allows, as of excessAt.
-	excess   float64
-	excessAt time.Time
+	// lead is how many turns each exit has had beyond what rate allows, and excess how many beyond
+	// outgrownBy times that. Both are as of lastTurn.
+	lead, excess float64
+	lastTurn     time.Time
 }
 
 func (l *lesson) set(rate *gatewayapi.LearnedRate) { *l = lesson{rate: rate, isNews: true} }

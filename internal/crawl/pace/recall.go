@@ -50,17 +50,26 @@ func (t *timeline) recall(r *gatewayapi.LearnedRate, now time.Time) {
 	e.evidence.beforeFirst.pages = min(max(r.Burst, 0), maxBurst)
 	t.estimate = e
 	t.expiry = expiry{highest: e.base}
-	t.lesson = lesson{rate: &gatewayapi.LearnedRate{PerExit: e.base, Burst: e.evidence.beforeFirst.pages}}
+	t.lesson = lesson{rate: &gatewayapi.LearnedRate{
+		PerExit: e.base, Window: gatewayapi.MillisOf(e.window), Burst: e.evidence.beforeFirst.pages,
+	}}
 }
 
-// endRecheck returns to the remembered rate, because the site has rejected a request. e can be nil.
-func (e *estimate) endRecheck(now time.Time) {
+// endRecheck returns to the remembered rate, because the site has rejected a request. If that has
+// come where the remembered limit would put it, the rate is confirmed for another week. A random
+// rejection, or that of a tighter limit, mostly comes before the burst is used.
+func (t *timeline) endRecheck(now time.Time) {
+	e, l := t.estimate, &t.lesson
 	if e == nil || !e.recheck.isUnderWay {
 		return
 	}
 	e.recheck = recheck{calm: calmTime}
 	e.waited, e.backlogged = 0, 0
 	e.incidentEnds = now.Add(presence + e.window)
+
+	if l.rate != nil && l.lead >= (l.rate.Burst-leastCredit)/2 {
+		l.isNews = true
+	}
 }
 
 // checkOutgrown follows a turn. It withdraws the lesson once the site has accepted more than that limit
@@ -72,9 +81,10 @@ func (t *timeline) checkOutgrown(now time.Time) {
 		return
 	}
 
-	allowed := outgrownBy * l.rate.PerExit * now.Sub(l.excessAt).Seconds()
-	l.excess = max(l.excess-allowed, 0) + 1/float64(max(t.present, 1))
-	l.excessAt = now
+	allowed, turn := l.rate.PerExit*now.Sub(l.lastTurn).Seconds(), 1/float64(max(t.present, 1))
+	l.lead = max(l.lead-allowed, 0) + turn
+	l.excess = max(l.excess-outgrownBy*allowed, 0) + turn
+	l.lastTurn = now
 	if l.excess <= l.rate.Burst+fewPages {
 		return
 	}
