@@ -11,8 +11,8 @@
 // what that commit wrote: the objects and files of local and gcp proxies, pools, Sites and Budgets,
 // lease and usage stores, imported objects, and the tokens, saved flags, saved imports, last good
 // list, state of notifications, log of events, stored and loaded objects, spending of runs, summary file
-// and jobs of epx. A job's memory has the same entries as the usage store keeps for sites. There are also
-// whole data directories of epx up and epx serve, which make test-full opens as root.
+// and jobs of epx. There are also whole data directories of epx up and epx serve, which make test-full
+// opens as root.
 // The kubernetes and kvm providers keep their samples in their own testdata.
 //
 // Never edit or remove a sample, or a line of names/lease-store.txt. After a commit that changes a

@@ -16,11 +16,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 )
 
-// The samples of a job depend on this memory, so do not change it. The usage store has the same entries.
+// The samples of a job and of the usage store depend on this memory, so do not change it.
 var sampleMemory = gatewayapi.SiteMemory{
 	Crawl:   gatewayapi.Crawl{Namespace: "default", Site: "shop.example", Principal: "default"},
 	Rate:    &gatewayapi.LearnedRate{PerExit: 1.875, Burst: 5.5, Window: 60_000, Hold: 3_300_000, Punished: true},
 	Refused: []string{"uid/http://proxy.example:3128"},
+}
+
+func rememberSample(m *sitememory.Memory, now time.Time) {
+	m.SetRate(sampleMemory.Crawl, "shop.example", sampleMemory.Rate, now)
+	m.Treat(&gatewayapi.Treatment{Crawl: sampleMemory.Crawl, Name: "default/a", ID: sampleMemory.Refused[0], Refused: true}, now)
 }
 
 func TestJob_WriteSample(t *testing.T) {
@@ -40,8 +45,7 @@ func TestJob_WriteSample(t *testing.T) {
 
 	var m sitememory.Memory
 	must(t, j.LoadMemory(t.Context(), &m))
-	m.SetRate(sampleMemory.Crawl, "shop.example", sampleMemory.Rate, time.Now())
-	m.Treat(&gatewayapi.Treatment{Crawl: sampleMemory.Crawl, Name: "default/a", ID: sampleMemory.Refused[0], Refused: true}, time.Now())
+	rememberSample(&m, time.Now())
 	must(t, j.SaveMemory(t.Context(), &m))
 
 	jobs := filepath.Join(os.Getenv("XDG_STATE_HOME"), "epx-jobs")

@@ -80,7 +80,7 @@ func (s structs) visit(typ ast.Expr, value any, found func(structure, field stri
 func eachJSONEntry(t *testing.T, do func(typ string, value any)) {
 	typesByKey := map[string]string{
 		"lease:": "storedLease", "session:": "storedSession", "cooldown:": "storedCooldown", "bans:": "storedBans", "hold:": "storedHold",
-		"budget/": "account",
+		"budget/": "account", "site/": "storedSite",
 	}
 	for _, path := range glob(t, "test/compat/testdata/stored/*/*-valkey.json") {
 		for _, command := range decode[storeSample](t, path).Commands {
@@ -96,8 +96,9 @@ func eachJSONEntry(t *testing.T, do func(typ string, value any)) {
 func TestStoredJSON_HasTheFieldsOfTheSamples(t *testing.T) {
 	// Each struct of these files is stored. The other files declare types of their fields.
 	const leases, budgets = "internal/engine/lease/stored.go", "internal/crawl/budget/account.go"
-	stored := structsIn(t, leases, budgets)
-	all := structsIn(t, leases, budgets, "internal/crawl/budget/spec.go", "internal/crawl/rotating/rotating.go")
+	const memory = "internal/engine/sitememory/stored.go"
+	stored := structsIn(t, leases, budgets, memory)
+	all := structsIn(t, leases, budgets, memory, "internal/crawl/budget/spec.go", "internal/crawl/rotating/rotating.go")
 
 	sampled := map[[2]string]bool{}
 	eachJSONEntry(t, func(typ string, value any) {

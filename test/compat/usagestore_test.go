@@ -137,6 +137,7 @@ func fillUsageStore(t *testing.T, url string) {
 	s.Archive.Add("news-crawler", "news.example", "crawl/source/acme", figures(3))
 	s.settle("gateway", "place", spend(3))
 	s.settlePending(2 * money.Unit)
+	rememberSample(s.Memory, s.clock.Now())
 }
 
 // keepForACentury rewrites the entries of a file with a TTL of a century, because the file store
@@ -193,6 +194,19 @@ func checkUsageStore(t *testing.T, r release, url string) {
 	s.checkUsage(r)
 	s.checkEarlierDay(r)
 	s.checkEarlierMonth(r)
+	s.checkMemory(r)
+}
+
+func (s *usageStore) checkMemory(r release) {
+	withoutMemory := []string{"d928ec2", "3900f45b", "dc8f7f57", "f1c54f7e", "b67b3b75", "dccc6e0e", "b0f6d168"}
+	if slices.Contains(withoutMemory, filepath.Base(string(r))) {
+		return
+	}
+
+	s.Memory.Expire(s.clock.Now()) // This drops an entry whose time was not read.
+	if diff := cmp.Diff([]gatewayapi.SiteMemory{sampleMemory}, s.Memory.ForGateways().Sites); diff != "" {
+		s.t.Errorf("the memory (-want +got):\n%s", diff)
+	}
 }
 
 // checkEarlierMonth is like checkEarlierDay for the month before the sample.
