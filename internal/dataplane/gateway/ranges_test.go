@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
@@ -45,6 +46,11 @@ func TestRanges_BrokenOnesAreLostAndStopNoOther(t *testing.T) {
 				} else {
 					w.want(rangeOf(n), fmt.Sprint(status), "206")
 				}
+			}
+
+			// A broken range gets its usual tries and a control request, and then one try for each retry.
+			if most := ranges + len(broken)*(site.DefaultMaxTries+5); len(w.seen()) > most {
+				t.Errorf("the site has got %d requests, want at most %d", len(w.seen()), most)
 			}
 
 			eventually.True(t, "the requests end", func() bool { return run.State().Receiving == 0 })
