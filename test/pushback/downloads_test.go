@@ -108,6 +108,7 @@ var linkCrawls = map[string]func(*setup){
 	"a vendor":                     func(s *setup) { s.vendor, s.members = true, 0 },
 	"eight connections":            func(s *setup) { s.clients = 8 },
 	"a session":                    func(s *setup) { s.sessions = true },
+	"two tiers":                    func(s *setup) { s.vendor = true },
 	"eight sessions":               func(s *setup) { s.sessions, s.clients = true, 8 },
 }
 
@@ -154,6 +155,7 @@ func TestSignedLinksOutlastABlockOfEveryExit(t *testing.T) {
 
 func TestABanAtAHostOfSignedLinks(t *testing.T) {
 	one, most, all := func(n int) bool { return n == 1 }, func(n int) bool { return n%4 != 0 }, func(int) bool { return true }
+	allButLast := func(n int) bool { return n != 3 } // A single session begins on the first member.
 	oneClient := func(s *setup) { s.clients = 1 }
 	for name, c := range map[string]struct {
 		isBanned func(member int) bool
@@ -169,7 +171,7 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 		"most of a long list": {most, linkForms["a token"], onListOf(30), bounds{lost: 4, rejected: 90}},
 		"most of the sessions": {most, linkForms["a token"], func(s *setup) { s.sessions = true },
 			bounds{lost: 6, rejected: 100, bought: 3}},
-		"most of a pool, in one session": {most, linkForms["a token"], func(s *setup) { s.sessions, s.clients = true, 1 },
+		"most of a pool, in one session": {allButLast, linkForms["a token"], func(s *setup) { s.sessions, s.clients = true, 1 },
 			bounds{lost: 2, rejected: 40, bought: 1}},
 		"all of the lower tier": {all, linkForms["a token"], func(s *setup) { s.vendor = true }, bounds{rejected: 100, bought: 4}},
 		// Up to 20 links in a row may be missing, although they state an end that has not come.

@@ -23,11 +23,15 @@ func (s *State) testsLink(e *Event) bool {
 	return (e.Now.Before(s.linkWaitsUntil(e)) || moves) && !s.IsSubresource && !s.Decoration
 }
 
-// testLink repeats a signed link at three times its age, and then tries other exits. No try costs more
-// than the first.
+// testLink repeats a signed link at three times its age, and then tries other exits. A higher tier gets
+// one try before that, and none afterwards.
 func (s *State) testLink(e *Event) Action {
 	s.spend(e)
 	s.late.mayPass = false
+	if e.HasDearer {
+		return s.moveUp(e, retryNetworkMayBeRefused)
+	}
+
 	s.need.Wait, s.need.Tiers.Floor, s.need.Tiers.Dearer = exits.NoWait, 0, policy.Above(s.late.tier)
 	if until := s.linkWaitsUntil(e); e.Now.Before(until) {
 		s.need.Exclusions.Passed = nil
