@@ -195,6 +195,8 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 	switch {
 	case m.view.LoginOf(k.t.client) == nil:
 		return nil, false
+	case !k.keepsExit && k.candidates.request.AvoidsLimited:
+		return k.offerRested(most)
 	case !k.keepsExit:
 		return k.offerAny(most)
 	case !k.suits(k.t.exit.Proxy):
@@ -216,17 +218,24 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	if !arePreferred {
 		proxies, arePreferred = k.searchTier(&search, most)
 	}
-	if c := k.candidates; c.request.AvoidsLimited { // A new rate knows nothing of the requests before it.
-		known := c.known(k.t.spec.Namespace)
-		slices.SortStableFunc(proxies, func(a, b *inventory.Proxy) int {
-			return known.LastServed(a.Spec.ID).Compare(known.LastServed(b.Spec.ID))
-		})
-	}
 
 	for _, p := range proxies {
 		offered = append(offered, pacedExit(anyExitOf(p)))
 	}
 	return offered, arePreferred && len(proxies) == most
+}
+
+// offerRested is offerAny, but offers only the half of a larger sample that has rested longest. A rate
+// that has just been learned knows nothing of the requests before it.
+func (k *ticket) offerRested(most int) (offered []pacing.Exit, more bool) {
+	const oversampling = 4
+	sample, more := k.offerAny(oversampling * most)
+	known := k.candidates.known(k.t.spec.Namespace)
+	slices.SortStableFunc(sample, func(a, b pacing.Exit) int {
+		return known.LastServed(a.ProxyID).Compare(known.LastServed(b.ProxyID))
+	})
+	offered = sample[:min(most, (len(sample)+1)/2)]
+	return offered, more || len(offered) < len(sample)
 }
 
 // searchTier returns up to most proxies of the tier that suit k. They are either all preferred, or
