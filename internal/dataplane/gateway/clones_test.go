@@ -74,9 +74,11 @@ func TestClones_FailAtMostOnceForEachExitWithALowLimit(t *testing.T) {
 	for range 20 {
 		git := g.crawler("")
 		git.get("/a.git/info/refs?service=git-upload-pack")
-		if git.post("/a.git/git-upload-pack").StatusCode != http.StatusOK ||
-			git.post("/a.git/git-upload-pack").StatusCode != http.StatusOK {
-			failed++
+		for range 2 {
+			if git.post("/a.git/git-upload-pack").StatusCode != http.StatusOK {
+				failed++
+				break
+			}
 		}
 		clock.Step(time.Second)
 	}
