@@ -13,7 +13,7 @@ import (
 
 func inspectedRows() []row {
 	return []row{
-		inspectedRow("inspected_2kib", target{bound: 0.8, goal: 0.25}, keepAliveGets(200, page)),
+		inspectedRow("inspected_2kib", target{bound: 0.8, goal: 0.5}, keepAliveGets(200, page)),
 		inspectedRow("inspected_100kib", target{bound: 0.5}, keepAliveGets(80, 100<<10)),
 		compressedRow(),
 		inspectedRow("inspected_connect", target{bound: 1}, func(ctx context.Context, c client, _ []*harness.Conn) (int, error) {

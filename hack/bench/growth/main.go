@@ -5,9 +5,11 @@
 // This process generates the load, and one listener in it plays every proxy and site. Requests are
 // inspected, and use plain HTTP so that handshakes do not hide the cost of choosing an exit.
 //
-// With 10,000 proxies, a page costs more because it needs a new connection. The rows with 5,000
-// waiting requests may take 12% of a core. They have measured 5.9% at a paced site and 8.6% with
-// paused proxies. Polling the connections of their clients alone takes 3%.
+// With 10,000 proxies, a page costs more because it needs a new connection. The paced row includes
+// the 21 pages that are served each second, and the paused row the reports of 2,000 pauses.
+//
+// The same work takes up to twice the CPU time while other programs share the cores and their
+// caches. The bounds on the CPU time of a page and of the start allow for that.
 package main
 
 import (

@@ -32,8 +32,12 @@ func measurePages(ctx context.Context, f harness.Figures, u setup, warmUp int, h
 }
 
 func pageFigures(name string) []harness.Figure {
+	cpu := harness.Unbounded(name+"_cpu_micros", "CPU time per page")
+	if name == refusingList(10_000, 0).name {
+		cpu = harness.AtMost(name+"_cpu_micros", 570, "CPU time per page").WithGoal(190)
+	}
 	return []harness.Figure{
-		harness.Unbounded(name+"_cpu_micros", "CPU time per page"),
+		cpu,
 		harness.Unbounded(name+"_lock_wait_micros", "time per page that requests wait for the lock of package exits"),
 	}
 }
@@ -163,13 +167,15 @@ func statedPauseRow() row {
 }
 
 func startRow() row {
-	sizes := []int{1000, 10_000, 100_000}
+	sizes := []int{1000, 10_000, 30_000, 100_000}
 	nameOf := func(proxies int) string { return fmt.Sprintf("growth_start_%d_cpu_seconds", proxies) }
-	r := row{name: "start"}
-	for _, proxies := range sizes {
-		r.figures = append(r.figures, harness.Unbounded(nameOf(proxies), "CPU time until every proxy is probed and a page has arrived"))
-	}
-	r.figures = append(r.figures, harness.AtMost("growth_start_ratio", 15, "CPU time of the start with 100,000 proxies ÷ with 10,000"))
+	r := row{name: "start", figures: []harness.Figure{
+		harness.Unbounded(nameOf(1000), "CPU time until each of 1,000 proxies is probed and a page has arrived"),
+		harness.Unbounded(nameOf(10_000), "the same with 10,000"),
+		harness.AtMost(nameOf(30_000), 18, "the same with 30,000").WithGoal(3.25),
+		harness.AtMost(nameOf(100_000), 53, "the same with 100,000").WithGoal(14.5),
+		harness.AtMost("growth_start_ratio", 15, "CPU time of the start with 100,000 proxies ÷ with 10,000"),
+	}}
 
 	r.measure = func(ctx context.Context, f harness.Figures) error {
 		for _, proxies := range sizes {

@@ -12,22 +12,19 @@ import (
 // Waiting requests get settleTime to arrive and to be rejected, and are then measured for waitTime.
 const settleTime, waitTime = 3 * time.Second, 5 * time.Second
 
-// mostWaitingCores bounds the share of a core that epx uses while 5,000 requests wait.
-const mostWaitingCores = 0.12
-
 // maxRounds bounds how often new requests are sent to replace those that have not waited.
 const maxRounds = 10
 
 // waitingRow measures the share of a core that epx uses while requests wait. Each number of
-// requests has its own run of epx, and only the largest has a bound.
-func waitingRow(name string, run func(ctx context.Context, name string, requests int, hold func(*gateway) error) error) row {
+// requests has its own run of epx, and only the largest has a bound, which is mostCores.
+func waitingRow(name string, mostCores float64, run func(ctx context.Context, name string, requests int, hold func(*gateway) error) error) row {
 	sizes := []int{50, 500, 5000}
 	nameOf := func(requests int) string { return fmt.Sprintf("growth_%s_%d_cores", name, requests) }
 	ratio := "growth_" + name + "_ratio"
 	r := row{name: name, figures: []harness.Figure{
 		harness.Unbounded(nameOf(50), "cores while 50 requests wait"),
 		harness.Unbounded(nameOf(500), "the same with 500"),
-		harness.AtMost(nameOf(5000), mostWaitingCores, "the same with 5,000"),
+		harness.AtMost(nameOf(5000), mostCores, "the same with 5,000").WithGoal(0.04),
 		harness.Unbounded(ratio, "cores with 5,000 ÷ with 50"),
 	}}
 
@@ -76,7 +73,7 @@ func (g *gateway) coresWhileWaiting(ctx context.Context, requests int) (float64,
 
 // pacedRow sets a rate at which the last request is sent after four minutes, so that none is rejected.
 func pacedRow() row {
-	return waitingRow("paced", func(ctx context.Context, name string, requests int, hold func(*gateway) error) error {
+	return waitingRow("paced", 0.1, func(ctx context.Context, name string, requests int, hold func(*gateway) error) error {
 		return setup{name: name, proxies: 20, rate: fmt.Sprintf("%d/m", requests/4)}.withProbed(ctx, hold)
 	})
 }
@@ -84,7 +81,7 @@ func pacedRow() row {
 // pausedRow lets the shop serve each proxy, and then ask all of them for a pause.
 func pausedRow() row {
 	const proxies = 2000
-	return waitingRow("paused", func(ctx context.Context, name string, _ int, hold func(*gateway) error) error {
+	return waitingRow("paused", 0.12, func(ctx context.Context, name string, _ int, hold func(*gateway) error) error {
 		var pauses atomic.Bool
 		u := setup{name: name, proxies: proxies, respond: func(string, int) string {
 			if pauses.Load() {
