@@ -138,9 +138,10 @@ func (v Verdict) Remedy(in Installation, end Ending) Remedy {
 	}
 
 	flag := "--rate-per-exit " + rate
-	advice, purpose := flag+" stays below its limit", "To stay below its limit, "
+	// Even a confirmed rate is an estimate, which can lie a little above a limit with a small burst.
+	advice, purpose := "try "+flag+" or less", "To try the confirmed rate, "
 	if end.ConfirmedRate == "" { // In a short crawl, a burst lifts the learned rate above the limit.
-		advice, purpose = "no rate is confirmed yet, so try "+flag+" or less", "No rate is confirmed yet. To try the learned one, "
+		advice, purpose = "no rate is confirmed yet, so "+advice, "No rate is confirmed yet. To try the learned one, "
 	}
 	if in.Kind == Run {
 		return Remedy{Text: join(v.Cause, advice)}

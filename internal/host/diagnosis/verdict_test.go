@@ -17,7 +17,7 @@ func TestVerdict_HasOneCauseAndOneAction(t *testing.T) {
 		confirmedRate string
 		want          string
 	}{
-		{[]client.SiteFinding{ban, limit}, "114/m", "probably limits the rate (503); --rate-per-exit 114/m stays below its limit"},
+		{[]client.SiteFinding{ban, limit}, "114/m", "probably limits the rate (503); try --rate-per-exit 114/m or less"},
 		{[]client.SiteFinding{limit}, "", "probably limits the rate (503); no rate is confirmed yet, so try --rate-per-exit 130/m or less"},
 		{
 			[]client.SiteFinding{{Conclusion: "errs", Sign: "503", Unsure: true}}, "",
