@@ -10,7 +10,7 @@ func partCases() map[string]runCase {
 		"a rejected POST": {
 			script: "curl -s -d a=1 'https://one-try.test/form?status=429'", counts: "0 1 0",
 			flags: "--max-lost 0", code: exit.TooManyLost,
-			says: "1 POST was lost to a rejection.* --repeat-posts, .* --session NAME",
+			says: "1 POST was lost to a rejection.* --repeat-posts PATH( --dry-run .* -f site.yaml to epx run)?; .* --session NAME",
 		},
 		"a rejected POST and an equal one that works": {
 			script: "for status in 429 200; do curl -s -d a=1 -H \"X-Status: $status\" https://one-try.test/form; done", counts: "1 0 0",

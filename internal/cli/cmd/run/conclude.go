@@ -32,7 +32,7 @@ func (o *Options) conclude(
 		o.adviseOnUnauthorized(context.WithoutCancel(ctx), notes, d.Lost.URLs, from)
 	}
 	o.adviseOnRedirected(notes, d.Lost.URLs)
-	o.adviseOnPosts(notes, w.losses.RejectedPosts())
+	o.adviseOnPosts(notes, w.losses.RejectedPosts(), from.advice)
 	adviseOnUploads(notes, w.losses.UploadHosts())
 
 	o.judge(ctx, notes, d, w, commandErr)
