@@ -110,7 +110,9 @@ func TestRun_SharesABudgetWithOtherRunsAndKeepsItAfterAKill(t *testing.T) {
 	r := newCostRig(t)
 	// This run begins before anything is spent, and crawls once it has heard of the other's pages. Its
 	// gateway hears of them in the response to its next report, which the second report has followed.
-	await := func(share string) string { return "until epx get budgets | grep -q ' " + share + " '; do sleep 0.1; done" }
+	await := func(share string) string {
+		return "until epx get budgets | grep -q ' " + share + " '; do sleep 0.1; done"
+	}
 	waiting := r.crawl(t, strings.Join([]string{
 		"echo", await("60%"), "echo", "read _", fetchPages(1), await("80%"), fetchPages(1), await("100%"), fetchPages(2),
 	}, "; "))

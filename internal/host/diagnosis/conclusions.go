@@ -110,8 +110,9 @@ func (d describer) plainConclusion(f client.SiteFinding, sign string) string {
 			return "speaks only HTTP/2, so inspected requests need " + mirror
 		}
 		return "challenges the crawler itself" + sign + ", so other exits do not help"
+	default:
+		return "has the finding " + f.Conclusion + sign
 	}
-	return "has the finding " + f.Conclusion + sign
 }
 
 // mayBeForbidden names all causes of a run of refused URLs.

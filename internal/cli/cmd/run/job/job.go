@@ -92,7 +92,7 @@ func (j Job) Lock() (unlock func(), _ error) {
 		return nil, err
 	}
 
-	for limit := time.Now().Add(lockWait); ; time.Sleep(lockPoll) {
+	for limit := time.Now().Add(lockWait); ; time.Sleep(lockPoll) { //nolint:forbidigo // flock cannot wait with a timeout
 		unlock, err := tryLock(filepath.Join(j.dir, lockFile))
 		switch {
 		case !errors.Is(err, ErrRunning):
