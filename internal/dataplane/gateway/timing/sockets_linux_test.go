@@ -55,7 +55,7 @@ func TestPoller_AsksAClientOnlyAfterACause(t *testing.T) {
 		},
 		"it closes long after sending data": func(client, server *wire.Conn, _ *atomic.Bool) {
 			_, _ = client.Write([]byte("GET"))
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 			client.CloseWrite()
 			awaitEvent(server, server.PeerClosed)
 		},
@@ -75,15 +75,15 @@ func TestPoller_AsksAClientOnlyAfterACause(t *testing.T) {
 			}
 
 			go wait()
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 			if n := asked.Load(); n != 1 {
 				t.Errorf("%s: a silent client was asked %d times", name, n)
 			}
 
 			go wait() // a second try of the request waits for the same client
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 			cause(client, server, &stopping)
-			time.Sleep(timing.Recheck)
+			<-time.After(timing.Recheck)
 			synctest.Wait()
 			if n := released.Load(); n != 2 {
 				t.Errorf("%s: %d of 2 waits have ended", name, n)
