@@ -78,6 +78,25 @@ func beginAhead(c *chooser, tier policy.Tier, isUsable proxyTest) *Try {
 	return t
 }
 
+// passOverAhead replaces p, which can be nil, with an equally good proxy if p has a connection to the host
+// that was opened ahead. That connection would have to be closed, and a site that allows each address
+// only one may see the new one first.
+func (c *chooser) passOverAhead(p *inventory.Proxy, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+	isOpened := func(p *inventory.Proxy) bool {
+		e := c.m.ahead.queues.find(p, c.request.Host)
+		return e != nil && e.hasConnection()
+	}
+	if p == nil || !isOpened(p) {
+		return p
+	}
+
+	other := c.pickIn(p.Tier, proxies, func(other *inventory.Proxy) bool { return !isOpened(other) && suits(other) })
+	if other == nil || other.Load() > p.Load() || c.isSecondChoice(other) || c.isAvoided(other) {
+		return p
+	}
+	return other
+}
+
 // Connected must be called when t has its connection, before the request is sent.
 // It may open a connection for a later request.
 func (t *Try) Connected(a *transport.Attempt) {

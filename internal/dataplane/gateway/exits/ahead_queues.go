@@ -32,6 +32,8 @@ type nextExit struct {
 	isTaken bool
 }
 
+func (e *nextExit) hasConnection() bool { return e.cancel != nil || e.conn != nil }
+
 // suits reports whether the request of c may take e, given that it may use any exit of the tier for
 // which isUsable is true.
 func (e *nextExit) suits(c *candidates, tier policy.Tier, isUsable proxyTest) bool {
@@ -57,7 +59,7 @@ func (q *aheadQueues) hasRoom(h *breadth.Host) bool {
 
 // hasConnection reports whether a connection to h is being opened or is waiting.
 func (q *aheadQueues) hasConnection(h *breadth.Host) bool {
-	return slices.ContainsFunc(q.byHost[h], func(e *nextExit) bool { return e.cancel != nil || e.conn != nil })
+	return slices.ContainsFunc(q.byHost[h], (*nextExit).hasConnection)
 }
 
 // find returns the entry of any principal for that proxy and host, or nil.

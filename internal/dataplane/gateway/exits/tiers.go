@@ -29,7 +29,7 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 		var p *inventory.Proxy
 		if !c.knownHeldBack(tier) {
 			if p = c.otherFamily(matching, tier, proxies, suits); p == nil {
-				p = c.pickIn(tier, proxies, suits)
+				p = c.passOverAhead(c.pickIn(tier, proxies, suits), proxies, suits)
 			}
 		}
 
