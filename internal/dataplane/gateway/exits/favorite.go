@@ -9,14 +9,14 @@ import (
 
 // favoriteIn returns the exit that the request prefers to all others of that tier, or zero. Unlike the
 // exit of an Affinity, it is never waited for, and it keeps no request from a cheaper tier.
-func (c *chooser) favoriteIn(tier policy.Tier, suits proxyTest) inventory.Exit {
+func (c *chooser) favoriteIn(tier policy.Tier, proxies *inventory.TierList, suits proxyTest) inventory.Exit {
 	isUsable := func(p *inventory.Proxy) bool {
 		return p.Tier == tier && c.isEligible(anyExitOf(p), unseen|unwanted|unavailable) && suits(p) &&
 			!c.isSecondChoice(p) && !c.isAvoided(p)
 	}
 
 	if e, found := c.find(c.request.Proven.name); found && isUsable(e.Proxy) && c.isEligible(e, heldBack) {
-		return e
+		return c.passOverBusy(e, proxies, isUsable)
 	}
 
 	// A session moves to the exit that has passed its tunnel test.
@@ -31,6 +31,22 @@ func (c *chooser) favoriteIn(tier policy.Tier, suits proxyTest) inventory.Exit {
 		}
 	}
 	return inventory.Exit{}
+}
+
+// passOverBusy replaces the proven exit e, if another request is using it, with an idle one that the site
+// has served and not limited. Some sites allow each address only one connection.
+func (c *chooser) passOverBusy(e inventory.Exit, proxies *inventory.TierList, isUsable proxyTest) inventory.Exit {
+	if e.Proxy.Load() == 0 || e.Vendor != nil {
+		return e
+	}
+
+	isProven := func(p *inventory.Proxy) bool {
+		return isUsable(p) && !c.mustNotTryOut(p) && !c.known(p.Spec.Namespace).MayLimit(p.Spec.ID)
+	}
+	if p := c.passOverAhead(c.pickIn(e.Proxy.Tier, proxies, isProven), proxies, isProven); p != nil && p.Load() == 0 {
+		return anyExitOf(p)
+	}
+	return e
 }
 
 func countryOf(p *inventory.Proxy) string {

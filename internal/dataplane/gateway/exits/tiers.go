@@ -19,7 +19,7 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 			return useTry(t)
 		}
 
-		if c.favorite = c.favoriteIn(tier, suits); c.favorite.Proxy != nil {
+		if c.favorite = c.favoriteIn(tier, proxies, suits); c.favorite.Proxy != nil {
 			if c.favorite.Proxy.Capped {
 				return choice{action: ask}
 			}
