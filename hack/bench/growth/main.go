@@ -8,8 +8,9 @@
 // With 10,000 proxies, a page costs more because it needs a new connection. The paced row includes
 // the 21 pages that are served each second, and the paused row the reports of 2,000 pauses.
 //
-// The same work takes up to twice the CPU time while other programs share the cores and their
-// caches. The bounds on the CPU time of a page and of the start allow for that.
+// The same work takes up to twice the CPU time while other programs share the cores and their caches,
+// so run this on an idle machine. Even there, single runs differ by half. The bounded figures of pages
+// and of waiting requests are therefore medians.
 package main
 
 import (

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 const (
 	connections   = 150
 	measuredPages = 10_000
+	// boundedRounds is how often a figure with a bound is measured.
+	boundedRounds = 3
 )
 
 // measurePages records the cost of a page under the name of u. It first crawls warmUp pages, from
@@ -34,7 +37,7 @@ func measurePages(ctx context.Context, f harness.Figures, u setup, warmUp int, h
 func pageFigures(name string) []harness.Figure {
 	cpu := harness.Unbounded(name+"_cpu_micros", "CPU time per page")
 	if name == refusingList(10_000, 0).name {
-		cpu = harness.AtMost(name+"_cpu_micros", 570, "CPU time per page").WithGoal(190)
+		cpu = harness.AtMost(name+"_cpu_micros", 290, "CPU time per page").WithGoal(190)
 	}
 	return []harness.Figure{
 		cpu,
@@ -73,10 +76,12 @@ func proxiesRow() row {
 	r.figures = append(r.figures, harness.AtMost("growth_refused_ratio", 1.5, "CPU time per page with 10,000 proxies if 95% are refused ÷ if none is"))
 
 	r.measure = func(ctx context.Context, f harness.Figures) error {
-		for _, u := range lists {
+		for _, u := range slices.Concat(lists, slices.Repeat([]setup{healthy, mostlyRefused}, boundedRounds-1)) {
 			if err := measurePages(ctx, f, u, 2000+2*u.proxies, onlyShop); err != nil {
 				return err
 			}
+		}
+		for _, u := range lists {
 			addRatio(f, u.name+"_ratio", u.name+"_cpu_micros", few.name+"_cpu_micros")
 		}
 		addRatio(f, "growth_refused_ratio", mostlyRefused.name+"_cpu_micros", healthy.name+"_cpu_micros")
@@ -172,8 +177,8 @@ func startRow() row {
 	r := row{name: "start", figures: []harness.Figure{
 		harness.Unbounded(nameOf(1000), "CPU time until each of 1,000 proxies is probed and a page has arrived"),
 		harness.Unbounded(nameOf(10_000), "the same with 10,000"),
-		harness.AtMost(nameOf(30_000), 18, "the same with 30,000").WithGoal(3.25),
-		harness.AtMost(nameOf(100_000), 53, "the same with 100,000").WithGoal(14.5),
+		harness.AtMost(nameOf(30_000), 12, "the same with 30,000").WithGoal(3.25),
+		harness.AtMost(nameOf(100_000), 35, "the same with 100,000").WithGoal(14.5),
 		harness.AtMost("growth_start_ratio", 15, "CPU time of the start with 100,000 proxies ÷ with 10,000"),
 	}}
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +19,7 @@ const maxRounds = 10
 // waitingRow measures the share of a core that epx uses while requests wait. Each number of
 // requests has its own run of epx, and only the largest has a bound, which is mostCores.
 func waitingRow(name string, mostCores float64, run func(ctx context.Context, name string, requests int, hold func(*gateway) error) error) row {
-	sizes := []int{50, 500, 5000}
+	sizes := append([]int{50, 500}, slices.Repeat([]int{5000}, boundedRounds)...)
 	nameOf := func(requests int) string { return fmt.Sprintf("growth_%s_%d_cores", name, requests) }
 	ratio := "growth_" + name + "_ratio"
 	r := row{name: name, figures: []harness.Figure{
