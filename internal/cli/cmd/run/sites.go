@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -80,11 +81,11 @@ func describeRefused(site *client.RememberedSite) string {
 }
 
 // describeAddress returns the address by which a vendor knows the proxy, and the one that the site
-// has seen if that is another.
+// has seen if that is another. A proxy that its pool has replaced has only its name left.
 func describeAddress(p client.RefusedProxy) string {
 	host, _, _ := net.SplitHostPort(p.Address)
-	if p.ExitAddress == "" || p.ExitAddress == host {
-		return p.Address
+	if p.Address == "" || p.ExitAddress == "" || p.ExitAddress == host {
+		return cmp.Or(p.Address, p.Proxy)
 	}
 	return p.Address + " (exit " + p.ExitAddress + ")"
 }
