@@ -37,7 +37,7 @@ jobs:
         - e2e-kvm
         - fuzz
         - bench bench-gateway bench-fleet
-        - bench-crawl bench-pace soak
+        - bench-crawl bench-pace bench-nights soak
         - bench-real bench-worlds
     steps:
     # GitHub guarantees only 14 GB of free disk space, which the build caches can exceed.
