@@ -2,6 +2,7 @@ package server
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,7 +40,10 @@ type keptPause struct {
 // exchange stores the pauses in a gateway's report, which say that it has stopped using an exit for
 // a site. It returns the pauses that other gateways own.
 func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Time) (others []gatewayapi.Pause) {
-	reported := pausesOf(r)
+	var reported []gatewayapi.Pause
+	if !r.Uncounted && !r.Leaving {
+		reported = wellFormed(r.Pauses)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -55,7 +59,8 @@ func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Tim
 	})
 
 	t.seen[gateway] = now
-	for key, p := range reported {
+	for _, p := range reported {
+		key := pauseKey{p.Namespace, p.Site, p.Exit, p.Principal}
 		if _, isKept := t.kept[key]; !isKept && len(t.kept) < maxSharedPauses {
 			t.kept[key] = keptPause{p, gateway}
 		}
@@ -73,23 +78,12 @@ func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Tim
 // and proxies, and the waiting requests that its gateway has reported before.
 func replacesState(r *gatewayapi.Report) bool { return !r.Uncounted || r.Leaving }
 
-// pausesOf returns the pauses in a gateway's report, which say that it has stopped using an exit
-// for a site. It leaves out malformed ones.
-func pausesOf(r *gatewayapi.Report) map[pauseKey]gatewayapi.Pause {
-	if r.Uncounted || r.Leaving {
-		return nil
-	}
-	pauses := map[pauseKey]gatewayapi.Pause{}
-	for _, p := range wellFormed(r.Pauses) {
-		pauses[pauseKey{p.Namespace, p.Site, p.Exit, p.Principal}] = p
-	}
-	return pauses
-}
-
 // wellFormed returns the valid entries of a list of pauses, in which a gateway reports the exits
 // that it has stopped using for a site. It limits their number and their durations.
 func wellFormed(reported []gatewayapi.Pause) (pauses []gatewayapi.Pause) {
-	for _, p := range firstOf(reported, gatewayapi.MaxPauses) {
+	reported = firstOf(reported, gatewayapi.MaxPauses)
+	pauses = slices.Grow(pauses, len(reported))
+	for _, p := range reported {
 		if p.Site != "" && p.Exit != "" &&
 			max(len(p.Namespace), len(p.Site), len(p.Exit), len(p.Principal), len(p.Sign.Name)) <= maxPauseBytes {
 			p.RejectedFor = min(max(p.RejectedFor, 0), maxReportedSpan)

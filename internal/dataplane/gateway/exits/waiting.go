@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -38,7 +39,7 @@ type waitState struct {
 
 // waitingRequests has the requests of clients that wait for an exit or for the end of a pause.
 type waitingRequests struct {
-	all    map[*Search]struct{}
+	all    map[*Search]listedRequest
 	byHost fair.Counts
 	queues waitQueues
 	// changed is closed and replaced with each change that a waiting request may care about.
@@ -47,8 +48,16 @@ type waitingRequests struct {
 	pauses uint64
 }
 
+// listedRequest has what a report says of a waiting request. It repeats fields of the Search, which
+// saves each report several cache misses for each request.
+type listedRequest struct {
+	row     gatewayapi.Waiting
+	crawled *breadth.Host
+	since   time.Time
+}
+
 func newWaitingRequests() waitingRequests {
-	return waitingRequests{all: map[*Search]struct{}{}, queues: waitQueues{}, changed: make(chan struct{})}
+	return waitingRequests{all: map[*Search]listedRequest{}, queues: waitQueues{}, changed: make(chan struct{})}
 }
 
 // wake makes all waiting requests choose again.
@@ -65,11 +74,12 @@ func (w *waitingRequests) add(s *Search, cause gatewayapi.WaitCause, now time.Ti
 	}
 
 	if s.waiting.cause == "" {
-		w.all[s] = struct{}{}
 		w.byHost.Add(s.request.Host, 1)
 	}
 	s.waiting.cause = cause
 	s.waiting.since = cmp.Or(s.waiting.since, now)
+	row := gatewayapi.Waiting{Principal: s.request.Client.Principal, Host: s.request.Host, Cause: cause}
+	w.all[s] = listedRequest{row: row, crawled: s.request.crawled, since: s.waiting.since}
 }
 
 func (w *waitingRequests) remove(s *Search) {
@@ -92,9 +102,9 @@ func (w *waitingRequests) nextJitter() time.Duration {
 func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.Waiting) {
 	var counts fair.Counts
 	index := map[gatewayapi.Waiting]int{}
-	for s := range w.all {
-		key := gatewayapi.Waiting{Principal: s.request.Client.Principal, Host: s.request.Host, Cause: s.waiting.cause}
-		if platform := s.request.crawled.Platform(); platform.IsLimiting(now) {
+	for _, r := range w.all {
+		key := r.row
+		if platform := r.crawled.Platform(); platform.IsLimiting(now) {
 			// In the list of waiting requests, users see one line for all hosts of a hosting platform.
 			key.Host = platform.Example
 		}
@@ -110,7 +120,7 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 		}
 
 		rows[i].Count++
-		rows[i].Longest = max(rows[i].Longest, gatewayapi.MillisOf(now.Sub(s.waiting.since)))
+		rows[i].Longest = max(rows[i].Longest, gatewayapi.MillisOf(now.Sub(r.since)))
 	}
 	return rows
 }
