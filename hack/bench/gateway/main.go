@@ -147,7 +147,7 @@ func uninspectedRows() []row {
 		harness.AtMost("gateway_recent_cpu_share", 0.05, "time to keep a recent request ÷ the gateway's CPU time for a plain request"))
 
 	return []row{
-		workloadRow("connect", target{bound: 0.95, goal: 0.7}, newTunnels),
+		workloadRow("connect", target{bound: 1, goal: 0.7}, newTunnels),
 		plain,
 		workloadRow("bulk", target{bound: 0.4}, bulkTransfers),
 		{"latency", steps{step.latency}, []harness.Figure{
@@ -161,7 +161,7 @@ func uninspectedRows() []row {
 		}},
 		{"pick", steps{step.pick}, []harness.Figure{
 			harness.Unbounded("gateway_pick_nanos", "time to admit a connection and pick one of 10 proxies"),
-			harness.AtMost("gateway_pick_growth", 1.5, "the same with 10,000 proxies ÷ with 10"),
+			harness.AtMost("gateway_pick_growth", 1.6, "the same with 10,000 proxies ÷ with 10").WithGoal(1.5),
 		}},
 	}
 }

@@ -13,7 +13,7 @@ import (
 func mirroredRows() []row {
 	usual := target{bound: 1.5}
 	return []row{
-		cpuRow("http2_2kib", usual, sequentialGets(clients, 200, page)),
+		cpuRow("http2_2kib", target{bound: 1.8, goal: usual.bound}, sequentialGets(clients, 200, page)),
 		cpuRow("http2_100kib", target{bound: 1.65, goal: usual.bound}, sequentialGets(clients, 80, 100<<10)),
 		cpuRow("http2_streams", usual, concurrentGets),
 		cpuRow("mirrored_connect", usual, newClientConnections),

@@ -10,7 +10,8 @@
 //
 // The same work takes up to twice the CPU time while other programs share the cores and their caches,
 // so run this on an idle machine. Even there, single runs differ by half. The bounded figures of pages
-// and of waiting requests are therefore medians.
+// and of waiting requests are therefore medians. The bounds in seconds and cores lie just above the figures
+// of a slow virtual machine, and a fast one needs about 60% of those.
 package main
 
 import (

@@ -37,7 +37,7 @@ func measurePages(ctx context.Context, f harness.Figures, u setup, warmUp int, h
 func pageFigures(name string) []harness.Figure {
 	cpu := harness.Unbounded(name+"_cpu_micros", "CPU time per page")
 	if name == refusingList(10_000, 0).name {
-		cpu = harness.AtMost(name+"_cpu_micros", 290, "CPU time per page").WithGoal(190)
+		cpu = harness.AtMost(name+"_cpu_micros", 520, "CPU time per page").WithGoal(190)
 	}
 	return []harness.Figure{
 		cpu,
@@ -177,8 +177,8 @@ func startRow() row {
 	r := row{name: "start", figures: []harness.Figure{
 		harness.Unbounded(nameOf(1000), "CPU time until each of 1,000 proxies is probed and a page has arrived"),
 		harness.Unbounded(nameOf(10_000), "the same with 10,000"),
-		harness.AtMost(nameOf(30_000), 12, "the same with 30,000").WithGoal(3.25),
-		harness.AtMost(nameOf(100_000), 35, "the same with 100,000").WithGoal(14.5),
+		harness.AtMost(nameOf(30_000), 17, "the same with 30,000").WithGoal(3.25),
+		harness.AtMost(nameOf(100_000), 60, "the same with 100,000").WithGoal(14.5),
 		harness.AtMost("growth_start_ratio", 15, "CPU time of the start with 100,000 proxies ÷ with 10,000"),
 	}}
 

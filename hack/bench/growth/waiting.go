@@ -17,16 +17,17 @@ const settleTime, waitTime = 3 * time.Second, 5 * time.Second
 const maxRounds = 10
 
 // waitingRow measures the share of a core that epx uses while requests wait. Each number of
-// requests has its own run of epx, and only the largest has a bound, which is mostCores.
-func waitingRow(name string, mostCores float64, run func(ctx context.Context, name string, requests int, hold func(*gateway) error) error) row {
-	sizes := append([]int{50, 500}, slices.Repeat([]int{5000}, boundedRounds)...)
+// requests has its own run of epx, and only the largest has bounds: mostCores, and mostRatio times the
+// smallest, which also holds a fast machine to account.
+func waitingRow(name string, mostCores, mostRatio float64, run func(ctx context.Context, name string, requests int, hold func(*gateway) error) error) row {
+	sizes := append([]int{500}, slices.Repeat([]int{50, 5000}, boundedRounds)...)
 	nameOf := func(requests int) string { return fmt.Sprintf("growth_%s_%d_cores", name, requests) }
 	ratio := "growth_" + name + "_ratio"
 	r := row{name: name, figures: []harness.Figure{
 		harness.Unbounded(nameOf(50), "cores while 50 requests wait"),
 		harness.Unbounded(nameOf(500), "the same with 500"),
 		harness.AtMost(nameOf(5000), mostCores, "the same with 5,000").WithGoal(0.04),
-		harness.Unbounded(ratio, "cores with 5,000 ÷ with 50"),
+		harness.AtMost(ratio, mostRatio, "cores with 5,000 ÷ with 50"),
 	}}
 
 	r.measure = func(ctx context.Context, f harness.Figures) error {
@@ -74,7 +75,7 @@ func (g *gateway) coresWhileWaiting(ctx context.Context, requests int) (float64,
 
 // pacedRow sets a rate at which the last request is sent after four minutes, so that none is rejected.
 func pacedRow() row {
-	return waitingRow("paced", 0.1, func(ctx context.Context, name string, requests int, hold func(*gateway) error) error {
+	return waitingRow("paced", 0.13, 9, func(ctx context.Context, name string, requests int, hold func(*gateway) error) error {
 		return setup{name: name, proxies: 20, rate: fmt.Sprintf("%d/m", requests/4)}.withProbed(ctx, hold)
 	})
 }
@@ -82,7 +83,7 @@ func pacedRow() row {
 // pausedRow lets the shop serve each proxy, and then ask all of them for a pause.
 func pausedRow() row {
 	const proxies = 2000
-	return waitingRow("paused", 0.12, func(ctx context.Context, name string, _ int, hold func(*gateway) error) error {
+	return waitingRow("paused", 0.16, 4.5, func(ctx context.Context, name string, _ int, hold func(*gateway) error) error {
 		var pauses atomic.Bool
 		u := setup{name: name, proxies: proxies, respond: func(string, int) string {
 			if pauses.Load() {
