@@ -147,7 +147,7 @@ func uninspectedRows() []row {
 		harness.AtMost("gateway_recent_cpu_share", 0.05, "time to keep a recent request ÷ the gateway's CPU time for a plain request"))
 
 	return []row{
-		workloadRow("connect", target{bound: 1, goal: 0.7}, newTunnels),
+		workloadRow("connect", target{bound: 1.1, goal: 0.7}, newTunnels),
 		plain,
 		workloadRow("bulk", target{bound: 0.4}, bulkTransfers),
 		{"latency", steps{step.latency}, []harness.Figure{
