@@ -15,8 +15,9 @@ import (
 )
 
 // When the backend has too many calls in flight, the Proxy is requeued after busyFirst. The delay
-// doubles up to busyLimit.
-const busyFirst, busyLimit = 100 * time.Millisecond, 5 * time.Second
+// doubles up to busyLimit. Polls can keep a backend busy for most of each ten seconds, and a longer
+// delay would step over the gap between two such rounds.
+const busyFirst, busyLimit = 100 * time.Millisecond, 2 * time.Second
 
 // longWait is how long the provider's API rate limit must delay a poll before the Proxy's status
 // reports the delay.
