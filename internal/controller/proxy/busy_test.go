@@ -51,21 +51,21 @@ func (x *rig) fillCallSlots() (free func()) {
 }
 
 // expectQueued reconciles the Proxy while its backend is busy, and checks that nothing is written
-// and that the requeue delay grows.
+// and that the requeue delay grows to two seconds, give or take its jitter.
 func (x *rig) expectQueued(key types.NamespacedName) {
 	x.t.Helper()
 	before := x.get(key)
 	last := time.Duration(0)
 	for n := range 10 {
 		res := x.pass(key)
-		if res.RequeueAfter <= 0 || res.RequeueAfter > 6*time.Second {
+		if res.RequeueAfter <= 0 || res.RequeueAfter > 2400*time.Millisecond {
 			x.t.Errorf("pass %d comes back after %s", n, res.RequeueAfter)
 		}
 		last = res.RequeueAfter
 		x.step(res.RequeueAfter)
 	}
 
-	if last < 4*time.Second {
+	if last < 1600*time.Millisecond {
 		x.t.Errorf("the wait has grown to %s only", last)
 	}
 	if after := x.get(key); after.ResourceVersion != before.ResourceVersion {
