@@ -4,11 +4,15 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // dyingShop is a web whose host shop.test has served some pages, and then fails.
@@ -24,8 +28,10 @@ const deadURLs = 30
 // crawlDyingShop fetches that many pages of another host, and then the shop's list in the background.
 func crawlDyingShop(t *testing.T, pagesElsewhere int, wait time.Duration) *dyingShop {
 	var isDown atomic.Bool
+	var failures atomic.Int32
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		if isDown.Load() {
+			failures.Add(1)
 			rw.WriteHeader(http.StatusBadGateway)
 		}
 	})
@@ -51,37 +57,32 @@ func crawlDyingShop(t *testing.T, pagesElsewhere int, wait time.Duration) *dying
 			}
 		}
 	})
+
+	// The outage must begin before the clock moves. A second try shows that the gateway has seen the first.
+	eventually.True(t, "the shop fails twice", func() bool { return failures.Load() >= 2 })
 	return s
 }
 
 func (s *dyingShop) hasPassed() bool { return s.lost.Load() == deadURLs }
 
-// runFor lets that much time pass, unless the crawl gets past the shop sooner.
-func (s *dyingShop) runFor(d time.Duration) {
-	end := s.clock.Now().Add(d)
-	s.web.advanceUntil(s.clock, d, "the time passes", func() bool { return s.hasPassed() || s.clock.Now().After(end) })
-}
-
 func TestSortedLists_GetPastASiteThatDies(t *testing.T) {
 	const wait = 70 * time.Second // For a minute, the other host's last page prevents any hold.
 	s := crawlDyingShop(t, 20, wait)
-	s.runFor(10 * wait)
-	if !s.hasPassed() {
-		t.Errorf("only %d of the dead site's URLs have ended", s.lost.Load())
-	}
+	s.web.advanceUntil(s.clock, 10*wait, "the dead site's URLs have ended", s.hasPassed)
 }
 
 func TestSortedLists_UnbanEndsTheHoldForAnOutage(t *testing.T) {
 	const wait = 300 * time.Second
 	s := crawlDyingShop(t, 0, wait)
-	s.runFor(30 * time.Second)
+	s.web.advanceUntil(s.clock, 30*time.Second, "the outage has paused both exits", func() bool {
+		status, err := s.client.SiteStatus(t.Context())
+		s.must(err)
+		return slices.ContainsFunc(status.Findings, func(f client.SiteFinding) bool { return f.PausedExits == 2 })
+	})
 	if s.lost.Load() > 2 {
 		t.Fatal("the outage has not held the crawl")
 	}
 
 	s.must(s.client.ClearTarget(t.Context(), "", "shop.test"))
-	s.runFor(wait / 2)
-	if !s.hasPassed() {
-		t.Errorf("only %d of the dead site's URLs have ended", s.lost.Load())
-	}
+	s.web.advanceUntil(s.clock, wait/2, "the dead site's URLs have ended", s.hasPassed)
 }
