@@ -72,9 +72,11 @@ func TestSortedLists_GetPastASiteThatDies(t *testing.T) {
 }
 
 func TestSortedLists_UnbanEndsTheHoldForAnOutage(t *testing.T) {
-	const wait = 300 * time.Second
+	const wait, held = 300 * time.Second, 30 * time.Second
 	s := crawlDyingShop(t, 0, wait)
-	s.web.advanceUntil(s.clock, 30*time.Second, "the outage has paused both exits", func() bool {
+	began := s.clock.Now()
+	s.web.advanceUntil(s.clock, held, "the time passes", func() bool { return s.clock.Since(began) > held })
+	s.web.advanceUntil(s.clock, 0, "the outage has paused both exits", func() bool {
 		status, err := s.client.SiteStatus(t.Context())
 		s.must(err)
 		return slices.ContainsFunc(status.Findings, func(f client.SiteFinding) bool { return f.PausedExits == 2 })
