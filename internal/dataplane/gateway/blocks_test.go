@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"k8s.io/utils/clock"
-
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -301,12 +299,16 @@ func TestBlocks_AResetOrSilenceIsRetriedElsewhereAndBansNothing(t *testing.T) {
 			})
 			w.addExits("a", "b")
 
-			c := w.startInspector(func(o *gateway.Options) {
-				o.DialTimeout, o.Clock = 2*time.Second, clock.RealClock{}
-			}).crawler("")
-			for range 2 {
-				w.want("the exit", c.get("/").exit(), "b")
+			g, stopped := w.startStoppedInspector(func(o *gateway.Options) { o.DialTimeout = dialTimeoutToAwait })
+			c := g.crawler("")
+			for range 2 { // A repeated URL gets no second try, so a control request must find the silence.
+				before := w.count("/")
+				page := inBackground(func() got { return c.get("/") })
+				eventually.True(t, "the request arrives", func() bool { return w.count("/") > before })
+				w.advanceUntil(stopped, 10*time.Second, "the page arrives", func() bool { return len(page) > 0 })
+				w.want("the exit", (<-page).exit(), "b")
 			}
+			g.stop()
 			w.wantNoBan(2)
 		})
 	}
@@ -364,9 +366,12 @@ func TestBlocks_ASlowPageIsFetchedOnce(t *testing.T) {
 	})
 	w.addExits("a", "b")
 
-	g := w.startInspector(func(o *gateway.Options) { o.DialTimeout, o.Clock = 3*time.Second, clock.RealClock{} })
-	// A session gets no second try, however busy the machine is.
-	w.want("the page, which takes until the gateway has sent a control",
-		g.crawler(",session=s").get("/slow").String(), "200 1")
+	g, stopped := w.startStoppedInspector()
+	page := inBackground(func() got { return g.crawler(",session=s").get("/slow") })
+	eventually.True(t, "the request arrives", func() bool { return w.count("/slow") == 1 })
+	const untilControl = 40 * time.Second // two thirds of the dial timeout
+	w.advanceUntil(stopped, untilControl, "the page arrives", func() bool { return len(page) > 0 })
+
+	w.want("the page, which takes until the gateway has sent a control", (<-page).String(), "200 1")
 	w.want("requests for it", fmt.Sprint(w.count("/slow")), "1")
 }

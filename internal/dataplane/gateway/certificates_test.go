@@ -334,7 +334,7 @@ func TestIntermediates_ABadLinkIsRefusedWithinBounds(t *testing.T) {
 			w.addExit("a")
 			crawler := w.startInspector(func(o *gateway.Options) {
 				if strings.HasSuffix(c.link, "/silent") || strings.HasSuffix(c.link, "/stalled") {
-					o.DialTimeout = 3 * time.Second
+					o.DialTimeout = dialTimeoutToAwait
 				}
 			}).crawler("")
 			w.want("two responses", fmt.Sprint(crawler.get("/"), ", ", crawler.get("/")), untrusted+", "+untrusted)

@@ -259,6 +259,10 @@ type replica struct {
 	stop func()
 }
 
+// dialTimeoutToAwait is for the tests that wait for a socket's deadline, which is in real time. It is no
+// shorter than the program's default, because their other connections must meet it on a busy machine.
+const dialTimeoutToAwait = 15 * time.Second
+
 // patientClock is the real clock, but never finds a try late. Otherwise a busy machine would add
 // second tries to the requests that a test counts.
 type patientClock struct{ clock.RealClock }

@@ -224,7 +224,7 @@ func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) {
 		"it is silent":                     func(c net.Conn) { io.Copy(io.Discard, c) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFront(t, "http", func(o *gateway.Options) { o.DialTimeout = 4 * time.Second })
+			f := newFront(t, "http", func(o *gateway.Options) { o.DialTimeout = dialTimeoutToAwait })
 			f.makeBusy()
 			f.untilASpareIsUsed(fault)
 			f.awaitNoSpares()
