@@ -46,6 +46,7 @@ var linkForms = map[string]string{
 	"an unnamed hash":    "/download/%[1]d?h=%.16[2]x",
 	"a short hash":       "/media/%[1]d.jpg?e=1700000000&s=%.3[2]x",
 	"a path":             "/%.16[2]x/%[1]d.jpg",
+	"a file's name":      "/media/%.16[2]x-%[1]d.jpg",
 	"fields in the path": "/exp=1700000000~hmac=%.16[2]x/%[1]d",
 	"an album's token":   "/media/%[1]d.jpg?token=album%.0[2]x",
 }
@@ -86,7 +87,8 @@ func fetchAlbums(t *testing.T, form string, dead int, servesFrontPage bool, chan
 	}
 
 	r := crawlWithGateway(t, *s)
-	want := bounds{lost: dead, rejected: 10 * dead, took: 75 * time.Second}
+	// Each link of a long run waits for a second and a half, because every exit may be blocked.
+	want := bounds{lost: dead, rejected: 10 * dead, took: max(75*time.Second, time.Duration(dead)*1550*time.Millisecond)}
 	if err := want.check(r); err != nil || slices.Contains(r.findings, "testing") || slices.Contains(r.findings, "bans") {
 		t.Errorf("%v; want no finding against an exit, and at most %+v", r, want)
 	}
@@ -120,7 +122,7 @@ func TestLapsedLinksBlockNoExit(t *testing.T) {
 		t.Run(name+" and images", func(t *testing.T) {
 			fetchAlbums(t, linkForms["a signature"], 10, false, func(s *setup) { change(s); asImages(s) })
 		})
-		for _, dead := range []int{10, 30, 200} {
+		for _, dead := range []int{10, 40, 200} {
 			for _, servesFrontPage := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s, %d links, front page %t", name, dead, servesFrontPage), func(t *testing.T) {
 					fetchAlbums(t, linkForms["a token"], dead, servesFrontPage, change)
@@ -153,6 +155,22 @@ func TestSignedLinksOutlastABlockOfEveryExit(t *testing.T) {
 	}
 }
 
+func TestLinksWithoutAnEndAreGivenUpSlowlyInALongBlock(t *testing.T) {
+	for name, change := range linkCrawls {
+		t.Run(name, func(t *testing.T) {
+			s := newSetup(0)
+			s.pages, s.clients = 150, 1
+			change(s)
+			fetchLinks(s, linkForms["a token"], outage(time.Minute, forbidden))
+
+			r := crawlWithGateway(t, *s)
+			if err := (bounds{lost: 40, rejected: 250}).check(r); err != nil {
+				t.Errorf("%v; %v", r, err)
+			}
+		})
+	}
+}
+
 func TestABanAtAHostOfSignedLinks(t *testing.T) {
 	one, most, all := func(n int) bool { return n == 1 }, func(n int) bool { return n%4 != 0 }, func(int) bool { return true }
 	allButLast := func(n int) bool { return n != 3 } // A single session begins on the first member.
@@ -175,7 +193,11 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 			bounds{lost: 2, rejected: 40, bought: 1}},
 		"all of the lower tier": {all, linkForms["a token"], func(s *setup) { s.vendor = true }, bounds{rejected: 100, bought: 4}},
 		// Up to 20 links in a row may be missing, although they state an end that has not come.
-		"a whole pool": {all, linkForms["a signature"], unchanged, bounds{lost: 20, rejected: 250, bought: 4}},
+		"a whole pool":                       {all, linkForms["a signature"], unchanged, bounds{lost: 20, rejected: 250, bought: 4}},
+		"a whole pool, with hashes as names": {all, linkForms["a file's name"], unchanged, bounds{lost: 20, rejected: 250, bought: 4}},
+		// Up to 200 links that state no end may have lapsed.
+		"a whole pool, without stated ends": {all, linkForms["a token"], func(s *setup) { s.pages = 400 },
+			bounds{lost: 200, rejected: 1100, bought: 4}},
 		"a whole pool, with one key in all URLs": {all, "/items/%[1]d?api_key=secret%.0[2]x", unchanged,
 			bounds{rejected: 100, bought: 4}},
 	} {

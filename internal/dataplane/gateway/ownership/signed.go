@@ -16,8 +16,9 @@ const (
 	Unsigned Link = iota
 	// Signed is for a URL that may have a signature or a token.
 	Signed
-	// Unexpired is for a URL that states its own end, which has not come yet.
-	Unexpired
+	// Lasting is for a URL that has hardly lapsed. It states an end that has not come yet, or only the
+	// name of its file is random, which is far more often a hash of the content than a token.
+	Lasting
 	// Expired is for a URL that states its own end, which has passed.
 	Expired
 )
@@ -38,6 +39,8 @@ var (
 // signature is what the parameters of a URL say about a signature.
 type signature struct {
 	isFound bool
+	// isFileName says that only the name of the file suggests a signature.
+	isFileName bool
 	// ends is when the signature lapses, or zero if the URL does not say.
 	ends time.Time
 }
@@ -46,8 +49,8 @@ func (s signature) linkAt(now time.Time) Link {
 	switch {
 	case !s.ends.IsZero() && s.ends.Before(now):
 		return Expired
-	case !s.ends.IsZero():
-		return Unexpired
+	case !s.ends.IsZero(), s.isFileName:
+		return Lasting
 	case s.isFound:
 		return Signed
 	}

@@ -8,9 +8,9 @@ import (
 // links has URLs as they are in January 2024.
 var links = map[string]Link{
 	"/a?Expires=1700000000&Signature=abc&Key-Pair-Id=K1":                        Expired,
-	"/a?Expires=1800000000&Signature=abc&Key-Pair-Id=K1":                        Unexpired,
+	"/a?Expires=1800000000&Signature=abc&Key-Pair-Id=K1":                        Lasting,
 	"/a?X-Amz-Date=20231231T220000Z&X-Amz-Expires=3600&X-Amz-Signature=abc":     Expired,
-	"/a?X-Goog-Expires=86400&X-Goog-Date=20231231T220000Z&X-Goog-Signature=abc": Unexpired,
+	"/a?X-Goog-Expires=86400&X-Goog-Date=20231231T220000Z&X-Goog-Signature=abc": Lasting,
 	"/a?se=2023-12-31T22%3A00%3A00Z&sig=abc":                                    Expired,
 	"/a?ex=6553f100&is=65529f80&hm=abc":                                         Expired,
 	"/a?hdnts=exp=1700000000~acl=/*~hmac=abc":                                   Expired,
@@ -19,6 +19,8 @@ var links = map[string]Link{
 	"/a?token=abc":                                                              Signed,
 	"/a?h=3f9a7c21d4e8b6a05c":                                                   Signed,
 	"/08490295488a1189099751ebeddb5992/a.jpg":                                   Signed,
+	"/img/08490295488a1189099751ebeddb5992.jpg":                                 Lasting,
+	"/08490295488a1189099751ebeddb5992.jpg?k=abc":                               Signed,
 	"/a.mp4?auth_key=abc":                                                       Signed,
 
 	"/a.jpg":                                       Unsigned,

@@ -2,6 +2,7 @@ package ownership
 
 import (
 	"math/bits"
+	"path"
 	"slices"
 	"strings"
 )
@@ -22,6 +23,7 @@ func traitsOfURL(url string) urlTraits {
 		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url), signature: signatureOf(url),
 	}
 	if (t.hasCredentials || t.isRandom) && namesFile(url) { // Hosts of files sign their links in many ways.
+		t.signature.isFileName = !t.signature.isFound && !t.hasQuery && !hasRandomPart(path.Dir(url))
 		t.signature.isFound = true
 	}
 	return t
