@@ -123,6 +123,12 @@ func runCases() map[string]runCase {
 			flags:  "--max-lost 0",
 			code:   lost, counts: "0 1 0", says: "rejects the client's proxy user name or password",
 		},
+		"heads that are too large": {
+			script: `long=$(printf %070000d 0); for url in https://shop.test/ http://shop.test/; do
+curl -s --http1.1 -H "Cookie: $long" $url; done; curl -s -p -H "Cookie: $long" http://shop.test/; true`,
+			flags: "--max-lost 0",
+			code:  lost, counts: "0 3 0", says: "3 connections that sent a request whose head was malformed or too large",
+		},
 		"a password after a 407": {
 			script: "curl -s --proxy-anyauth https://shop.test/",
 			flags:  "--max-lost 0 --min-pages 1", counts: "1 0 0",

@@ -38,6 +38,9 @@ const (
 	// FoundUnavailable says that a connection or a request has found the proxy not ready, or has
 	// not reached the proxy.
 	FoundUnavailable
+	// SentBadHead says that the head of a request was too large, or malformed inside an inspected TLS tunnel.
+	// Outside of one, malformed bytes may come from any program.
+	SentBadHead
 	// NumEvents is the number of events.
 	NumEvents
 )

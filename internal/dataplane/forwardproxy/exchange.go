@@ -1,6 +1,7 @@
 package forwardproxy
 
 import (
+	"errors"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -74,6 +75,13 @@ func (x *exchange) readHead(timed bool) error {
 func (x *exchange) refuseHead(err error) next {
 	if !http1.IsGarbled(err) {
 		return closeNow
+	}
+
+	switch {
+	case x.inspected != nil && x.inspected.to.Inside == message.TLSTunnel:
+		x.server.cfg.observe(x.inspected.tunnel, SentBadHead)
+	case errors.Is(err, http1.ErrTooLarge): // A client of a shared gateway sees this response at its local port.
+		x.server.cfg.OnEvent(SentBadHead)
 	}
 	x.begin("")
 	x.request = http1.Head{Close: true}

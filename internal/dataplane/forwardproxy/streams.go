@@ -99,6 +99,7 @@ func (c *conn) serveStream(x *http2.Exchange) {
 func (s *stream) admit(in *inspected) (Route, *message.Failure) {
 	switch {
 	case s.exchange.TooLarge:
+		s.cfg.observe(in.tunnel, SentBadHead)
 		return nil, badRequest(http1.ErrTooLarge)
 	case s.exchange.Head.Method == http.MethodConnect:
 		return nil, badRequest(errNestedConnect)

@@ -35,6 +35,7 @@ var rejections = []loginReply{
 	{"HTTP/1.1 403 invalid_credentials\r", forwardproxy.SentWrongCredentials},
 	{"HTTP/1.1 503 overloaded\r", forwardproxy.MetConnectionLimit},
 	{"HTTP/1.1 503 not_ready\r", forwardproxy.FoundUnavailable},
+	{"HTTP/1.1 431 http_request_error\r", forwardproxy.SentBadHead},
 }
 
 // LoginWatcher reports for each connection whether it has reached the gateway and been admitted. A

@@ -23,7 +23,7 @@ func (o *Options) conclude(
 	describeVendorErrors(notes, state.VendorErrors)
 	describeBudgetRefusals(notes, state.BudgetRefusals)
 	turnedAway := w.monitor.TurnedAway()
-	w.losses.AddUnlisted(turnedAway.AtLogin + turnedAway.Unserved)
+	w.losses.AddUnlisted(turnedAway.AtLogin + turnedAway.Unserved + turnedAway.BadHeads)
 	d.Lost = w.losses.Report()
 	if o.isUnattended() {
 		for _, line := range o.describeLosses(&d.Lost, turnedAway, w.losses.UnknownPages()) {

@@ -44,6 +44,7 @@ func (o *Options) describeLosses(
 	}
 	connections(turnedAway.AtLogin, "failed at the gateway's login or TLS handshake")
 	connections(turnedAway.Unserved, "could not reach the gateway, or found it full or not ready")
+	connections(turnedAway.BadHeads, "sent a request whose head was malformed or too large")
 
 	for _, copies := range unknown[:min(len(unknown), mostSummarizedSites)] {
 		lines = append(lines,

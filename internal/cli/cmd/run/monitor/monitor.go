@@ -147,12 +147,14 @@ type TurnedAway struct {
 	AtLogin int64
 	// Unserved counts those that have not reached the gateway, or found it full or not ready.
 	Unserved int64
+	// BadHeads counts those whose request the gateway could not read.
+	BadHeads int64
 }
 
 // TurnedAway returns the counts so far.
 func (m *Monitor) TurnedAway() TurnedAway {
 	c := m.counts()
-	t := TurnedAway{Unserved: c.unserved()}
+	t := TurnedAway{Unserved: c.unserved(), BadHeads: c[forwardproxy.SentBadHead]}
 	switch {
 	case m.revoked.Load():
 		t.AtLogin = c[forwardproxy.SentWrongCredentials]
