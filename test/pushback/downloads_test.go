@@ -182,6 +182,7 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 		bounds
 	}{
 		"one of a pool":               {one, linkForms["a signature"], oneClient, bounds{rejected: 30, bought: 1}},
+		"one of a list":               {one, linkForms["a token"], func(s *setup) { onListOf(4)(s); oneClient(s); asImages(s) }, bounds{rejected: 30}},
 		"most of a pool":              {most, linkForms["a signature"], unchanged, bounds{rejected: 60, bought: 3}},
 		"most of a list":              {most, linkForms["a path"], onListOf(4), bounds{rejected: 60}},
 		"most of a pool, with images": {most, linkForms["a signature"], asImages, bounds{rejected: 80, bought: 3}},
@@ -216,6 +217,9 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 			r := crawlWithGateway(t, *s)
 			if err := c.check(r); err != nil {
 				t.Errorf("%v; %v", r, err)
+			}
+			if strings.HasPrefix(name, "one of") && slices.Contains(r.findings, "forbids") {
+				t.Errorf("%v; want no finding that links which work elsewhere are forbidden", r)
 			}
 		})
 	}

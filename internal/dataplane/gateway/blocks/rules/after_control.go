@@ -191,11 +191,12 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		// So many URLs in a row are rarely all forbidden, so the exit is blamed. It has worked
 		// before, though, so the operator is told that the URLs may be forbidden.
 		Name: "many-urls-in-a-row",
-		When: func(v EndedCheck) bool { return v.areTooManyInARow() && v.Exit.WasServed },
+		When: func(v EndedCheck) bool { return v.areTooManyInARow() && v.Exit.WasServed && !v.workElsewhere() },
 		Then: Conclusion{Cause: ExitByRequests, MayBeForbiddenURLs: true},
 	},
 	{
-		// Too many different URLs in a row were rejected through an exit that has never worked.
+		// Too many different URLs in a row were rejected through an exit that has never worked, or
+		// although such URLs work through other exits.
 		Name: "many-urls-and-no-page",
 		When: EndedCheck.areTooManyInARow,
 		Then: Conclusion{Cause: ExitByRequests},
@@ -251,6 +252,9 @@ func (v EndedCheck) wasRefused() bool { return v.Exit.LastSign.Outcome == site.R
 func (v EndedCheck) othersServe() bool {
 	return (v.KnownOfLast.RetryHelps || v.IsStuck) && v.RefusedInARow < v.NewURLsInARow
 }
+
+// workElsewhere reports whether the refused URLs have worked on a retry while other exits were served.
+func (v EndedCheck) workElsewhere() bool { return v.KnownOfLast.RetryHelps && v.othersServe() }
 
 // mayHaveLapsed reports whether the refused URLs may be signed links that have lapsed together, as those
 // of one album do. Their exit is then blamed only if refused links work through other exits.
