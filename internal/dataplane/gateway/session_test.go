@@ -122,10 +122,10 @@ func TestSession_LivesWhileInUseAndThenEnds(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
 	g := r.startGateway()
-	open := g.connect("shop.test", ",session=open,ttl=1")
+	open := g.connect("shop.test", ",session=open,ttl=5")
 	first, err := r.client.Session(t.Context(), "open")
 	r.must(err)
-	g.via("shop.test", ",session=idle,ttl=1")
+	g.via("shop.test", ",session=idle,ttl=5")
 
 	expired := func(id string) func() bool {
 		return func() bool { _, err := r.client.Session(t.Context(), id); return errors.Is(err, client.ErrExpired) }
