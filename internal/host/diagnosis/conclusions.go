@@ -104,7 +104,7 @@ func (d describer) plainConclusion(f client.SiteFinding, sign string) string {
 		return "has served no page"
 	case gatewayapi.NoControl:
 		return "has refused requests" + sign +
-			", and the gateway has no page with which to find out why, so give its Site a controlPath that no cache serves (epx create site --control-path)"
+			", and the gateway has no page with which to find out why, so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)"
 	case gatewayapi.RejectsClient:
 		if f.Sign == site.OnlyHTTP2.Name {
 			return "speaks only HTTP/2, so inspected requests need " + mirror

@@ -208,7 +208,7 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		},
 		{
 			row:  row{Findings: found("no_control", "403")},
-			want: " has refused requests (403), and the gateway has no page with which to find out why, so give its Site a controlPath that no cache serves (epx create site --control-path)",
+			want: " has refused requests (403), and the gateway has no page with which to find out why, so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)",
 		},
 		{
 			row: row{
