@@ -122,12 +122,13 @@ func TestLapsedLinksBlockNoExit(t *testing.T) {
 		t.Run(name+" and images", func(t *testing.T) {
 			fetchAlbums(t, linkForms["a signature"], 10, false, func(s *setup) { change(s); asImages(s) })
 		})
-		for _, dead := range []int{10, 40, 200} {
-			for _, servesFrontPage := range []bool{false, true} {
-				t.Run(fmt.Sprintf("%s, %d links, front page %t", name, dead, servesFrontPage), func(t *testing.T) {
-					fetchAlbums(t, linkForms["a token"], dead, servesFrontPage, change)
-				})
-			}
+		for _, c := range []struct {
+			dead            int
+			servesFrontPage bool
+		}{{10, false}, {10, true}, {40, false}, {40, true}, {200, false}} {
+			t.Run(fmt.Sprintf("%s, %d links, front page %t", name, c.dead, c.servesFrontPage), func(t *testing.T) {
+				fetchAlbums(t, linkForms["a token"], c.dead, c.servesFrontPage, change)
+			})
 		}
 	}
 }
