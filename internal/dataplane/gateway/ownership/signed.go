@@ -16,8 +16,8 @@ const (
 	Unsigned Link = iota
 	// Signed is for a URL that may have a signature or a token.
 	Signed
-	// Lasting is for a URL that has hardly lapsed. It states an end that has not come yet, or only the
-	// name of its file is random, which is far more often a hash of the content than a token.
+	// Lasting is for a URL that is unlikely to have lapsed. It states an end that has not come yet, or
+	// only the name of its file is random, which is more often a hash of the content than a token.
 	Lasting
 	// Expired is for a URL that states its own end, which has passed.
 	Expired

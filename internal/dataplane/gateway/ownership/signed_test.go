@@ -21,6 +21,7 @@ var links = map[string]Link{
 	"/08490295488a1189099751ebeddb5992/a.jpg":                                   Signed,
 	"/img/08490295488a1189099751ebeddb5992.jpg":                                 Lasting,
 	"/08490295488a1189099751ebeddb5992.jpg?k=abc":                               Signed,
+	"/files;auth_key=abc/a.mp4":                                                 Signed,
 	"/a.mp4?auth_key=abc":                                                       Signed,
 
 	"/a.jpg":                                       Unsigned,

@@ -23,7 +23,8 @@ func traitsOfURL(url string) urlTraits {
 		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url), signature: signatureOf(url),
 	}
 	if (t.hasCredentials || t.isRandom) && namesFile(url) { // Hosts of files sign their links in many ways.
-		t.signature.isFileName = !t.signature.isFound && !t.hasQuery && !hasRandomPart(path.Dir(url))
+		hasParameters := t.signature.isFound || t.hasCredentials || t.hasQuery
+		t.signature.isFileName = !hasParameters && !hasRandomPart(path.Dir(url))
 		t.signature.isFound = true
 	}
 	return t
