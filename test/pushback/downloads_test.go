@@ -133,6 +133,25 @@ func TestLapsedLinksBlockNoExit(t *testing.T) {
 	}
 }
 
+// Links that are unlikely to have lapsed can still be missing, as those of a deleted album are.
+func TestMissingLinksLoseNoOther(t *testing.T) {
+	const futureEnd = "/media/%[1]d.jpg?Expires=2900000000&Signature=%.16[2]x"
+	for name, form := range map[string]string{"a future end": futureEnd, "a hash as the name": linkForms["a file's name"]} {
+		t.Run(name+", as many as are excused", func(t *testing.T) { fetchAlbums(t, form, 20, false, asImages) })
+		t.Run(name+", so many that exits are blamed", func(t *testing.T) {
+			const firstDead, dead, fresh = 10, 25, 20
+			s := newSetup(0)
+			s.pages, s.clients = firstDead+dead+fresh, 1
+			asImages(s)
+			fetchLinks(s, form, pages(func(n int) bool { return n >= firstDead && n < firstDead+dead }, forbidden))
+
+			if r := crawlWithGateway(t, *s); r.delivered != firstDead+fresh {
+				t.Errorf("%v; want every link that works", r)
+			}
+		})
+	}
+}
+
 func TestSignedLinksOutlastABlockOfEveryExit(t *testing.T) {
 	for name, change := range linkCrawls {
 		for _, form := range []string{"a token", "a signature"} {
