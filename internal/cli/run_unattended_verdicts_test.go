@@ -129,6 +129,10 @@ curl -s --http1.1 -H "Cookie: $long" $url; done; curl -s -p -H "Cookie: $long" h
 			flags: "--max-lost 0",
 			code:  lost, counts: "0 3 0", says: "3 connections that sent a request whose head was malformed or too large",
 		},
+		"a malformed head over HTTPS": {
+			script: `curl -s --http1.1 -H 'Bad Name: value' https://shop.test/; true`, flags: "--max-lost 0",
+			code: lost, counts: "0 1 0", says: "1 connection that sent a request whose head was malformed",
+		},
 		"a password after a 407": {
 			script: "curl -s --proxy-anyauth https://shop.test/",
 			flags:  "--max-lost 0 --min-pages 1", counts: "1 0 0",
