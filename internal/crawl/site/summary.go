@@ -32,6 +32,8 @@ type Summary struct {
 	// Unmirrored says that the site saw the gateway's own TLS handshake, and not a copy of the
 	// client's. Summarize cannot know that, and does not set it.
 	Unmirrored bool
+	// Outline is set only for a refused control request. Summarize does not set it.
+	Outline Outline
 	// QuotaEnds is the time until the reset of a quota that a successful response reports as used up.
 	// It is 0 for any other response.
 	QuotaEnds time.Duration

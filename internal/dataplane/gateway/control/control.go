@@ -185,6 +185,9 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request, log *reque
 		}
 	}
 	summary = s.Review(reviewed)
+	if summary.Outcome == site.Refused {
+		summary.Outline = site.OutlineOf(&req.Head, &resp.Head)
+	}
 
 	s.o.Usage.AddControl(t.UsageKey(), summary, true)
 	log.Add(reasonOf(c), t.Proxy().Name, requestlog.EndingOf(&summary, resp.Status))
