@@ -4,14 +4,18 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestSignedLinks_ThatHaveLapsedBlockNoExit(t *testing.T) {
 	t.Parallel()
 	const fresh = 8
 	signed := func(n int, ends time.Time) string { return fmt.Sprintf("?expires=%d&sig=%x", ends.Unix(), n) }
+	revoked := func(n int, _ time.Time) string { return signed(n, time.Now().Add(time.Hour)) }
 	token := func(n int, _ time.Time) string { return fmt.Sprint("?token=", n) }
 	for name, c := range map[string]struct {
 		query      func(n int, ends time.Time) string
@@ -21,6 +25,8 @@ func TestSignedLinks_ThatHaveLapsedBlockNoExit(t *testing.T) {
 	}{
 		"a token":                   {token, "", 40, 3},
 		"a token in a session":      {token, ",session=s", 40, 3},
+		"very many tokens":          {token, "", 250, 3},
+		"an end that has not come":  {revoked, "", 40, 3},
 		"a stated end":              {signed, "", 40, 3},
 		"a stated end in a session": {signed, ",session=s", 40, 3},
 	} {
@@ -49,6 +55,49 @@ func TestSignedLinks_ThatHaveLapsedBlockNoExit(t *testing.T) {
 				t.Errorf("the site has rejected %d requests, %d of them for its front page", rejected, w.count("/"))
 			}
 			w.want("in cooldown", w.cooling(), "")
+		})
+	}
+}
+
+func TestSignedLinks_ABlockPageInPlaceOfTheUsualRefusalBlamesTheExit(t *testing.T) {
+	t.Parallel()
+	const usual = "<Error><Code>MissingKey</Code></Error>"
+	for name, c := range map[string]struct{ page, rule string }{
+		"a block page":         {"<html><title>Request blocked</title></html>", "PerRequest/exit-is-paused"},
+		"a much longer page":   {usual + strings.Repeat("Blocked. ", 10), "PerRequest/exit-is-paused"},
+		"another request's ID": {usual + "<Id>1234</Id>", "AfterControl/new-url-is-refused"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var refusesAll atomic.Bool
+			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+				switch {
+				case refusesAll.Load():
+					rw.WriteHeader(http.StatusForbidden)
+					fmt.Fprint(rw, c.page)
+				case v.URL.Path == "/":
+					rw.WriteHeader(http.StatusForbidden)
+					fmt.Fprint(rw, usual)
+				}
+			})
+			w.addExits("a")
+			g, _ := w.startStoppedInspector()
+			client := g.crawler(withoutLateTries)
+
+			// The gateway fetches the front page after the fourth link and after the eighth.
+			for n := 1; n <= 8; n++ {
+				client.get(fmt.Sprintf("/files/%d?token=%[1]d", n))
+				if n%4 == 0 {
+					eventually.True(t, "the front page has been refused", func() bool {
+						return strings.HasSuffix(w.decisions(fmt.Sprint("/files/", n)), ": 403")
+					})
+				}
+			}
+
+			refusesAll.Store(true)
+			client.get("/files/9?token=9")
+			if got := w.decisions("/files/9"); !strings.HasPrefix(got, "403 "+c.rule) {
+				t.Errorf("got\n%s\nwant the rule %s", got, c.rule)
+			}
 		})
 	}
 }

@@ -35,6 +35,7 @@ func (o *observation) conclude(x *exit, check *Check, answer rules.Answer, c *Co
 		o.site.findings.ClearDoubt()
 		if check.Control.Source == model.FrontPage {
 			x.episode.frontPage = c.Sign
+			o.learn(coversFrontPage, c.Sign)
 		}
 		o.confirm(x, check, exitEvent{sign: c.Sign, retryAfter: c.RetryAfter, sent: c.Sent}, end)
 	case rules.ExitBehindCache:
@@ -143,6 +144,9 @@ func (o *observation) unexplained(x *exit, check *Check, end checkEnd) {
 	}
 
 	end.beganPause = o.move(x, e) == beginPause
+	if len(check.waiting) > 0 && end.Then.LeavesLinkOpen() {
+		o.tryNewAddress(x, check.waiting[0])
+	}
 	o.finish(x, check, end)
 }
 

@@ -21,6 +21,10 @@ func (o *observation) controlled(c *ControlResult) {
 	if c.Normal() && !usedFrontPage {
 		s.controls.Worked(check.Origin.Audience, check.Control, check.step.Random, o.now)
 	}
+	if check.trusted && c.Outcome == site.Refused && check.Control.UsualRefusal.Matches(c.Outline) {
+		// The block page has gone, which shows as much as if the front page worked again.
+		c.Summary = site.Summary{Grade: site.Answered}
+	}
 
 	switch {
 	case c.Exit.ID != check.Exit.ID:
@@ -48,6 +52,9 @@ func (o *observation) precautionEnded(check *Check, c *ControlResult) {
 
 	if check.question == isFrontPageUsable && c.Sent.IsZero() {
 		o.site.controls.MissedFrontPage(check.Origin.Audience, o.now)
+	}
+	if check.question == isFrontPageUsable && c.Outcome == site.Refused {
+		o.site.controls.RefusedFrontPage(check.Origin.Audience, c.Outline, o.now)
 	}
 	if check.question == isPageUsable && c.Normal() && c.Grade == site.Served {
 		page := Control{Path: check.Control.Path, Static: c.Static, Large: c.Large, Had: c.Has}

@@ -132,14 +132,17 @@ const (
 	// urlWorksElsewhere means that another exit has fetched the rejected URL, which a control
 	// request can now fetch to test this exit.
 	urlWorksElsewhere
+	// tooManyLinks means that the site has refused more signed links in a row than are likely to be dead.
+	tooManyLinks
 )
 
 // exitFacts is what a transition needs to know about the exit, its group and its site. The fields
 // without a comment are as in rules.Culprit.
 type exitFacts struct {
-	hasWorked bool
-	rotating  bool
-	flaky     bool
+	hasWorked       bool
+	rotating        bool
+	flaky           bool
+	isOnlySuspected bool
 	// role says why the exit has a try under way although its group is blocked.
 	role role
 
@@ -215,6 +218,8 @@ func (x *exitState) next(e exitEvent, f exitFacts) transition {
 		t.afterNewExitHelped(e, f)
 	case urlWorksElsewhere:
 		t.afterURLWorksElsewhere(e)
+	case tooManyLinks:
+		t.afterTooManyLinks(e, f)
 	}
 	return t
 }
@@ -377,6 +382,15 @@ func (t *transition) afterURLWorksElsewhere(e exitEvent) {
 		t.phase = confirming
 		t.effect = sendControl
 		t.awaitControl(e.check, time.Time{})
+	}
+}
+
+// afterTooManyLinks asks the table Ban whether the exit is replaced although it is only suspected.
+func (t *transition) afterTooManyLinks(e exitEvent, f exitFacts) {
+	f.isOnlySuspected = true
+	if t.phase == suspected && f.mayTry && t.askBanRules(f, e.now) == banAsTrial {
+		t.rejectionRun.trial = true
+		t.ban(banAsTrial)
 	}
 }
 

@@ -39,16 +39,20 @@ const (
 	ignoresAddress
 	// retryHelps says that a refused request has succeeded later, through any exit of the same group.
 	retryHelps
+	// coversFrontPage says that an exit which got this kind of rejection was refused the front page too,
+	// or got a block page instead of that page's usual refusal.
+	coversFrontPage
 )
 
 // lifetime is for how long a fact holds after it was last seen.
 func (f fact) lifetime() time.Duration { return cmp.Or(otherLifetimes[f], model.FactLifetime) }
 
 var otherLifetimes = map[fact]time.Duration{
-	meansChance:    time.Minute,
-	bansByAddress:  time.Hour,
-	ignoresAddress: time.Hour,
-	retryHelps:     time.Hour,
+	meansChance:     time.Minute,
+	bansByAddress:   time.Hour,
+	ignoresAddress:  time.Hour,
+	retryHelps:      time.Hour,
+	coversFrontPage: time.Hour,
 }
 
 type factKey struct {

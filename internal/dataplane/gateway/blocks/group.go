@@ -34,6 +34,8 @@ const (
 	// retrialDelay is the wait after a trial request that has not shown whether the site still
 	// refuses a blocked group, for example because the proxy was unreachable.
 	retrialDelay = 5 * time.Second
+	// newExitTime is how long a pool may take to start an exit. A VM can take minutes.
+	newExitTime = 5 * time.Minute
 )
 
 // breakerPhase is the phase of a group's circuit breaker. No phase holds back an exit whose last
@@ -148,6 +150,12 @@ func (b breaker) next(e groupEvent, quarantineLimit int, now time.Time) breaker 
 		return b.block(longestInterval, now)
 	}
 	return b
+}
+
+// awaitsNewExit reports whether a member was banned to see whether a new address helps, and its
+// successor may still bring the answer.
+func (b breaker) awaitsNewExit(now time.Time) bool {
+	return !b.boughtAt.IsZero() && now.Sub(b.boughtAt) < newExitTime
 }
 
 func (b breaker) block(interval time.Duration, now time.Time) breaker {

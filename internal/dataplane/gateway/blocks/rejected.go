@@ -221,7 +221,10 @@ func (m moment) checkFor(x *exit, r *RejectedTry) *Check {
 
 	// A limit that has covered the front page is over once that page works. A URL that always gets 429
 	// would otherwise keep the exit paused.
-	check.trusted = usesFrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
+	limitCoversIt := r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
+	// Signed links lapse while a block holds them up, and must not be taken for its return.
+	blocksCoverIt := r.link != rules.LinkTests{} && m.knows(coversFrontPage, r.Sign)
+	check.trusted = usesFrontPage && (limitCoversIt || blocksCoverIt)
 	return check
 }
 

@@ -29,7 +29,7 @@ func (m moment) doubtRefusals(r *RejectedTry, c gatewayapi.Conclusion) {
 	m.note(c, r.Sign)
 
 	// Other refusals, such as a known block page, do not mean a forbidden URL.
-	mayBeForbidden := r.Sign.Name == "403" && model.IsBareRefusal(r.Sign) && !m.knows(retryHelps, r.Sign)
+	mayBeForbidden := model.IsPlain403(r.Sign) && !m.knows(retryHelps, r.Sign)
 	if prefix := m.site.urls.RefusedPrefix(); mayBeForbidden && prefix != "" {
 		m.site.findings.AddDoubt(findings.Doubt{
 			Sign: r.Sign, OnLogin: c == gatewayapi.Limits, Prefix: prefix, Principal: r.Origin.Principal,

@@ -116,6 +116,7 @@ var (
 		exonerated:        "its rejections had another cause",
 		groupServed:       "another exit was served",
 		newExitHelped:     "a new exit does better",
+		tooManyLinks:      "too many links in a row are refused",
 		urlWorksElsewhere: "another exit got the URL",
 	}
 	factNames = [...]string{
@@ -128,6 +129,7 @@ var (
 		meansOutage:     "means an outage",
 		bansByAddress:   "depends on the address",
 		ignoresAddress:  "does not depend on the address",
+		coversFrontPage: "covers the front page",
 		retryHelps:      "has passed with a retry",
 	}
 	breakerNames    = [...]string{closed: "closed", open: "open", blocked: "blocked"}

@@ -260,7 +260,7 @@ func (v EndedCheck) workElsewhere() bool { return v.KnownOfLast.RetryHelps && v.
 // of one album do. Their exit is then blamed only if refused links work through other exits.
 func (v EndedCheck) mayHaveLapsed() bool {
 	isExplained := v.othersServe() || v.KnownOfLast.MeansLimit || v.Exit.IsOnTrial
-	return v.MayBeDead && model.IsBareRefusal(v.Exit.LastSign) && !isExplained
+	return v.MayBeDead && model.IsPlain403(v.Exit.LastSign) && !isExplained
 }
 
 // areTooManyInARow reports whether so many different requests were rejected that the exit must have

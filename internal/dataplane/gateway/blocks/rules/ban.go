@@ -17,7 +17,7 @@ const (
 )
 
 // Culprit is the input of the tables Ban and HoldBack. It describes an exit that has been shown to
-// be the cause of its rejections.
+// be the cause of its rejections, except as IsOnlySuspected says.
 type Culprit struct {
 	// Sign is the kind of the exit's last rejection.
 	Sign site.Sign
@@ -48,6 +48,8 @@ type Culprit struct {
 	// TrialMayBuy says that the try is the periodic trial request through a blocked group, and that
 	// the request has no other group left.
 	TrialMayBuy bool
+	// IsOnlySuspected says that nothing but a very long run of refused signed links speaks against the exit.
+	IsOnlySuspected bool
 
 	// OthersServed says that any other exit was served right before the last rejection.
 	OthersServed bool
@@ -146,6 +148,13 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 		Name: "group-is-blocked",
 		When: func(v Culprit) bool { return v.IsOnTrial },
 		Then: NoBan,
+	},
+	{
+		// The site has refused more signed links in a row than are likely to be dead. One new exit
+		// tells whether it has banned the whole pool, whose other members stay in use.
+		Name: "too-many-links-are-refused",
+		When: func(v Culprit) bool { return v.IsOnlySuspected && v.PoolMayTry && !v.IgnoresAddress },
+		Then: BanAsTrial,
 	},
 	{
 		// Waiting is cheaper than a new exit.

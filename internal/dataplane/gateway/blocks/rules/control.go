@@ -62,6 +62,8 @@ type Check struct {
 
 	// Source says how the control request's URL is known.
 	Source model.Source
+	// IsTrusted says that the same control request has shown an exit to cause such rejections before.
+	IsTrusted bool
 	// Rejected counts the control requests of the check that the site has rejected so far.
 	Rejected int
 	// HasWaiting says that clients' requests wait for the result of the control requests. Otherwise
@@ -117,7 +119,7 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 		Name: "group-is-refused-front-page",
 		When: func(v NewCheck) bool {
 			refusedBefore := v.FrontPageWasRefused && (!v.Exit.WasServed || v.LacksControl && v.IsSigned)
-			return v.Source == model.FrontPage && (v.Exit.IsOnTrial || refusedBefore)
+			return v.Source == model.FrontPage && !v.IsTrusted && (v.Exit.IsOnTrial || refusedBefore)
 		},
 		Then: NoAnswer,
 	},
@@ -151,11 +153,12 @@ type Response struct {
 	// IsRandom says that the control request had a random parameter, with which caches pass a
 	// request on.
 	IsRandom bool
-	// IsTrusted says that the same control request has shown the exit to cause its rejections before.
-	IsTrusted bool
 	// HasWorkedBefore says that the site has served the front page before, if the control request is for
 	// that page. For a link that may work only once, it says that such a link has worked again before.
 	HasWorkedBefore bool
+	// IsNewRefusal says that the site refuses its front page to exits that work too, but with a clearly
+	// different page.
+	IsNewRefusal bool
 	// WasJustFetched says that another exit has just fetched the control request's URL.
 	WasJustFetched bool
 	// IsSameKindOfFile says that all waiting requests have the file extension of the control
@@ -279,7 +282,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Name: "trusted-control-is-rejected",
 		When: func(v Response) bool {
 			isFirstRefusal := v.Got.Outcome == site.Refused && v.Sign.Outcome != site.Refused
-			return v.IsTrusted && !isFirstRefusal
+			return v.IsTrusted && !isFirstRefusal && !v.mayBeRefusedToAll()
 		},
 		Then: ExitRejected,
 	},
@@ -298,11 +301,10 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// The front page has never been seen to work, so the site may refuse it to everybody.
+		// The front page has never been seen to work, so the site may refuse it to everybody. That
+		// does not hold if a block page has replaced its usual refusal.
 		Name: "front-page-is-refused",
-		When: func(v Response) bool {
-			return v.Got.Outcome == site.Refused && v.Source == model.FrontPage && !v.HasWorkedBefore
-		},
+		When: Response.mayBeRefusedToAll,
 		Then: FrontPageRefused,
 	},
 	{
@@ -330,6 +332,12 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 
 // isServedAtOnce reports whether the site has accepted the control request, and rejected none before it.
 func (v Response) isServedAtOnce() bool { return v.IsNormal && v.Rejected == 0 }
+
+// mayBeRefusedToAll reports whether the control request is for a front page that working exits may be
+// refused in the same way.
+func (v Response) mayBeRefusedToAll() bool {
+	return v.Got.Outcome == site.Refused && v.Source == model.FrontPage && !v.HasWorkedBefore && !v.IsNewRefusal
+}
 
 // needsTwoControls reports whether one rejected control request is too little to blame the exit.
 func (v Response) needsTwoControls() bool {

@@ -16,9 +16,12 @@ type LinkTests struct {
 	Elsewhere bool
 }
 
+// LeavesLinkOpen reports whether a refused link may work later or through another exit after that ruling.
+func (r Ruling) LeavesLinkOpen() bool { return r.ExitNotCleared && !r.NoSearch }
+
 // LinkTests returns the tests of the link that the ruling and the site's other responses leave open.
 func (v Judged) LinkTests() LinkTests {
-	if !v.Ruling.ExitNotCleared || v.Ruling.NoSearch {
+	if !v.Ruling.LeavesLinkOpen() {
 		return LinkTests{}
 	}
 

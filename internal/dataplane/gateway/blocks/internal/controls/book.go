@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -58,6 +59,10 @@ type entry struct {
 	repeatsLinks bool
 	// frontPage is when the front page last worked.
 	frontPage time.Time
+	// usualRefusal is as in Control. Like lastRefusal, it is kept for all groups together.
+	usualRefusal site.Outline
+	// lastRefusal is how the front page was last refused to an exit that had just been served.
+	lastRefusal site.Outline
 	// unfit counts the pages that cannot be fetched again to test every exit, since the front page
 	// last worked.
 	unfit uint
@@ -96,6 +101,16 @@ func (b *Book) Worked(a Audience, control Control, withParameter bool, now time.
 		c.frontPage = now
 		c.unfit = 0
 	}
+}
+
+// RefusedFrontPage notes how the site has refused its front page to an exit that it had just served. It
+// takes two such refusals in a row to show what is usual, because one may have met the start of a block.
+func (b *Book) RefusedFrontPage(a Audience, refusal site.Outline, now time.Time) {
+	c := b.open(a.ofAllGroups(), now)
+	if c.lastRefusal.Matches(refusal) {
+		c.usualRefusal = refusal
+	}
+	c.lastRefusal = refusal
 }
 
 // Learn takes a page that has got a normal 2xx response through e, without cookies and credentials.

@@ -26,6 +26,9 @@ type Control struct {
 	// control request for such a URL has worked for this audience before, so that a refusal of the
 	// URL is evidence against the exit.
 	Works bool
+	// UsualRefusal applies only to the front page. It is how the site refuses that page to an exit that it
+	// serves, or zero.
+	UsualRefusal site.Outline
 	// Had is set if the page has had those expected texts, so that their absence is a rejection.
 	Had site.TextsID
 	// OwnExit says that only the exit which has fetched the page may fetch it again.
@@ -77,6 +80,11 @@ type Audience struct {
 // allows reports whether path can be fetched by a control request at all.
 func (a *Audience) allows(path string) bool {
 	return strings.HasPrefix(path, "/") && !IsRobots(path) && len(path)+len(a.Host) <= maxControlBytes
+}
+
+// ofAllGroups returns the audience of what holds for the same server through any exit.
+func (a *Audience) ofAllGroups() Audience {
+	return Audience{Principal: a.Principal, Address: a.Address, ServerName: a.ServerName, Host: a.Host}
 }
 
 // Origin is what a control request takes from the request that causes it.

@@ -29,6 +29,9 @@ func (b *Book) Find(origin Origin, e model.Exit, now time.Time) Control {
 	if c == nil || b.mayBeCursor(c.Control) {
 		front := FrontPage()
 		front.Works = now.Sub(common.frontPage) <= lifetime
+		if all := b.byAudience.Get(origin.ofAllGroups()); all != nil && !front.Works {
+			front.UsualRefusal = all.usualRefusal
+		}
 		return front
 	}
 

@@ -81,6 +81,10 @@ func MayBeRateLimit(sign site.Sign) bool {
 // IsBareRefusal reports whether the site has refused a request without stating an end.
 func IsBareRefusal(sign site.Sign) bool { return sign.Outcome == site.Refused && !sign.HasRetryAfter }
 
+// IsPlain403 reports whether the site has refused a request as it would a forbidden URL or a dead link.
+// Challenges, known block pages and the rules of a Site are about the client instead.
+func IsPlain403(sign site.Sign) bool { return IsBareRefusal(sign) && sign.Name == "403" }
+
 // LooksAlike reports whether a user would take two kinds of rejection for the same.
 func LooksAlike(a, b site.Sign) bool {
 	bothUnreachable := a.Outcome == site.Unreachable && b.Outcome == site.Unreachable

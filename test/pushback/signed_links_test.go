@@ -1,6 +1,7 @@
 package pushback_test
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
@@ -11,33 +12,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
-
-func TestBrokenRangesOfAFileStopNoOther(t *testing.T) {
-	const file = "/video/1"
-	for _, sessions := range []bool{false, true} {
-		for _, retries := range []int{0, 2} {
-			t.Run(fmt.Sprintf("session %t, %d retries", sessions, retries), func(t *testing.T) {
-				s := newSetup(0)
-				listOf(s, 10)
-				s.pages, s.clients, s.sessions, s.retries = 30, 1, sessions, retries
-				part := 0
-				s.personalize = func(_ int, req *message.Request) {
-					part = (&visit{url: req.Path}).page()
-					req.Path = file
-					req.Fields = append(req.Fields, message.Field{Name: "Range", Value: fmt.Sprintf("bytes=%d000-%[1]d999", part)})
-				}
-				s.model = aBadURL.explains(when(func(v *visit) bool {
-					return v.url == file && v.method == http.MethodGet && (part == 10 || part == 20)
-				}, status(http.StatusInternalServerError)))
-
-				r := crawlWithGateway(t, *s)
-				if r.delivered != 28 || r.took > time.Minute || slices.Contains(r.findings, "down") {
-					t.Errorf("%v; want 28 ranges within a minute", r)
-				}
-			})
-		}
-	}
-}
 
 // linkForms are the ways in which a link has its credentials. %[1]d is its number, and %[2]x a hash.
 var linkForms = map[string]string{
@@ -50,6 +24,8 @@ var linkForms = map[string]string{
 	"fields in the path": "/exp=1700000000~hmac=%.16[2]x/%[1]d",
 	"an album's token":   "/media/%[1]d.jpg?token=album%.0[2]x",
 }
+
+const futureEnd = "/media/%[1]d.jpg?Expires=2900000000&Signature=%.16[2]x"
 
 // fetchLinks crawls a host that serves only links of that form, and applies m to those.
 func fetchLinks(s *setup, form string, m model) {
@@ -68,6 +44,13 @@ func asImages(s *setup) {
 
 // fetchAlbums crawls an album whose last links have lapsed, and then a fresh one.
 func fetchAlbums(t *testing.T, form string, dead int, servesFrontPage bool, change func(*setup)) {
+	// Each link of a long run waits for a second and a half, because every exit may be blocked.
+	want := bounds{took: max(75*time.Second, time.Duration(dead)*1550*time.Millisecond)}
+	fetchAlbumsWithin(t, want, form, dead, servesFrontPage, change)
+}
+
+// fetchAlbumsWithin is fetchAlbums with the time and the purchases of want.
+func fetchAlbumsWithin(t *testing.T, want bounds, form string, dead int, servesFrontPage bool, change func(*setup)) {
 	const firstDead, fresh = 10, 20
 	s := newSetup(0)
 	s.pages, s.clients = firstDead+dead+fresh, 1
@@ -87,8 +70,7 @@ func fetchAlbums(t *testing.T, form string, dead int, servesFrontPage bool, chan
 	}
 
 	r := crawlWithGateway(t, *s)
-	// Each link of a long run waits for a second and a half, because every exit may be blocked.
-	want := bounds{lost: dead, rejected: 10 * dead, took: max(75*time.Second, time.Duration(dead)*1550*time.Millisecond)}
+	want.lost, want.rejected = dead, 10*dead
 	if err := want.check(r); err != nil || slices.Contains(r.findings, "testing") || slices.Contains(r.findings, "bans") {
 		t.Errorf("%v; want no finding against an exit, and at most %+v", r, want)
 	}
@@ -134,20 +116,27 @@ func TestLapsedLinksBlockNoExit(t *testing.T) {
 }
 
 // Links that are unlikely to have lapsed can still be missing, as those of a deleted album are.
-func TestMissingLinksLoseNoOther(t *testing.T) {
-	const futureEnd = "/media/%[1]d.jpg?Expires=2900000000&Signature=%.16[2]x"
-	for name, form := range map[string]string{"a future end": futureEnd, "a hash as the name": linkForms["a file's name"]} {
-		t.Run(name+", as many as are excused", func(t *testing.T) { fetchAlbums(t, form, 20, false, asImages) })
-		t.Run(name+", so many that exits are blamed", func(t *testing.T) {
-			const firstDead, dead, fresh = 10, 25, 20
-			s := newSetup(0)
-			s.pages, s.clients = firstDead+dead+fresh, 1
-			asImages(s)
-			fetchLinks(s, form, pages(func(n int) bool { return n >= firstDead && n < firstDead+dead }, forbidden))
+func TestMissingLinksBlockNoGroup(t *testing.T) {
+	for kind, form := range map[string]string{"a future end": futureEnd, "a hash as the name": linkForms["a file's name"]} {
+		for name, change := range linkCrawls {
+			t.Run(kind+", "+name, func(t *testing.T) {
+				images := func(s *setup) { change(s); asImages(s) }
+				fetchAlbums(t, form, 20, false, images)
 
-			if r := crawlWithGateway(t, *s); r.delivered != firstDead+fresh {
-				t.Errorf("%v; want every link that works", r)
-			}
+				want := bounds{bought: 1, took: 75 * time.Second}
+				if strings.HasPrefix(name, "eight") { // The links that wait for the new exit are in a long pause.
+					want.took = 3 * time.Minute
+				}
+				fetchAlbumsWithin(t, want, form, 40, false, images)
+			})
+		}
+	}
+}
+
+func TestLapsedLinksBlockNoGroupHoweverManyTheyAre(t *testing.T) {
+	for name, change := range linkCrawls {
+		t.Run(name, func(t *testing.T) {
+			fetchAlbumsWithin(t, bounds{bought: 3, took: 12 * time.Minute}, linkForms["a token"], 300, false, change)
 		})
 	}
 }
@@ -175,16 +164,104 @@ func TestSignedLinksOutlastABlockOfEveryExit(t *testing.T) {
 	}
 }
 
-func TestLinksWithoutAnEndAreGivenUpSlowlyInALongBlock(t *testing.T) {
+func TestSignedLinksAreGivenUpSlowlyInALongBlock(t *testing.T) {
+	for _, c := range []struct {
+		name, form string
+		lasts      time.Duration
+		bounds
+	}{
+		{"tokens for a minute", linkForms["a token"], time.Minute, bounds{lost: 40, rejected: 250}},
+		{"tokens for ten minutes", linkForms["a token"], 10 * time.Minute, bounds{lost: 285, rejected: 1700, bought: 3}},
+		{"future ends for ten minutes", futureEnd, 10 * time.Minute, bounds{lost: 130, rejected: 900, bought: 4}},
+	} {
+		for name, change := range linkCrawls {
+			t.Run(c.name+", "+name, func(t *testing.T) {
+				s := newSetup(0)
+				s.pages, s.clients = c.lost+110, 1
+				change(s)
+				fetchLinks(s, c.form, outage(c.lasts, forbidden))
+
+				r := crawlWithGateway(t, *s)
+				if err := c.check(r); err != nil {
+					t.Errorf("%v; %v", r, err)
+				}
+			})
+		}
+	}
+}
+
+// blockPage differs from the response with which a host of links refuses its front page.
+var blockPage = forbidden.with("Content-Type", "text/html; charset=UTF-8")
+
+func TestSignedLinksWaitOutABlockThatLooksUnlikeADeadLink(t *testing.T) {
+	for kind, c := range map[string]struct {
+		block *rejection
+		lost  int
+	}{
+		"a block page": {blockPage, 0},
+		// Without a control request, it takes a few links to blame each exit, as it does other URLs.
+		"the status 999": {status(999), 26},
+	} {
+		for name, change := range linkCrawls {
+			t.Run(kind+", "+name, func(t *testing.T) {
+				s := newSetup(0)
+				s.pages, s.clients = 150, 1
+				change(s)
+				fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
+				s.model = either(outage(time.Minute, c.block), s.model)
+
+				r := crawlWithGateway(t, *s)
+				if err := (bounds{lost: c.lost, rejected: 250, bought: 1}).check(r); err != nil {
+					t.Errorf("%v; %v", r, err)
+				}
+			})
+		}
+	}
+}
+
+// The links that a block has held up can lapse meanwhile, so none of them shows that it has ended.
+func TestLinksThatLapseDuringABlockKeepNoExitPaused(t *testing.T) {
 	for name, change := range linkCrawls {
 		t.Run(name, func(t *testing.T) {
 			s := newSetup(0)
-			s.pages, s.clients = 150, 1
+			s.pages, s.clients = 80, 1
 			change(s)
-			fetchLinks(s, linkForms["a token"], outage(time.Minute, forbidden))
+			fetchLinks(s, linkForms["a token"], pages(func(n int) bool { return n >= 30 && n < 50 }, forbidden))
+			var began time.Time
+			s.model = either(anOutage.explains(when(func(v *visit) bool {
+				if v.page() >= 30 {
+					began = cmp.Or(began, v.now)
+				}
+				return v.now.Sub(began) < 10*time.Second
+			}, blockPage)), s.model)
 
 			r := crawlWithGateway(t, *s)
-			if err := (bounds{lost: 40, rejected: 250}).check(r); err != nil {
+			// The block is taken for a limit, so each link gets the tries of a bad URL at a learned rate.
+			if err := (bounds{lost: 20, rejected: 450, took: 6 * time.Minute}).check(r); err != nil {
+				t.Errorf("%v; %v", r, err)
+			}
+		})
+	}
+}
+
+// One odd refusal of the front page must not make the usual one look like a block page.
+func TestLapsedLinksBlockNoExitAfterAStrayBlockPage(t *testing.T) {
+	for stray := 1; stray <= 3; stray++ {
+		t.Run(fmt.Sprint("in response ", stray), func(t *testing.T) {
+			s := newSetup(0)
+			s.pages, s.clients = 50, 1
+			fetchLinks(s, linkForms["a token"], pages(func(n int) bool { return n >= 20 && n < 30 }, forbidden))
+			frontPages := 0
+			s.model = either(chance.explains(when(func(v *visit) bool {
+				isFrontPage := v.path() == "/" && v.method == http.MethodGet
+				if isFrontPage {
+					frontPages++
+				}
+				return isFrontPage && frontPages == stray
+			}, blockPage)), s.model)
+
+			r := crawlWithGateway(t, *s)
+			if err := (bounds{lost: 10, rejected: 100, took: 40 * time.Second}).check(r); err != nil {
 				t.Errorf("%v; %v", r, err)
 			}
 		})
@@ -216,6 +293,10 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 		// Up to 20 links in a row may be missing, although they state an end that has not come.
 		"a whole pool":                       {all, linkForms["a signature"], unchanged, bounds{lost: 20, rejected: 250, bought: 4}},
 		"a whole pool, with hashes as names": {all, linkForms["a file's name"], unchanged, bounds{lost: 20, rejected: 250, bought: 4}},
+		"a large pool that starts exits slowly": {all, futureEnd, func(s *setup) { s.members, s.newExit = 30, 90*time.Second },
+			bounds{lost: 20, rejected: 250, bought: 30}},
+		"a large pool, in one session": {all, futureEnd, func(s *setup) { s.members, s.sessions, s.clients = 30, true, 1 },
+			bounds{lost: 20, rejected: 250, bought: 4}},
 		// Up to 200 links that state no end may have lapsed.
 		"a whole pool, without stated ends": {all, linkForms["a token"], func(s *setup) { s.pages = 400 },
 			bounds{lost: 200, rejected: 1100, bought: 4}},
