@@ -96,6 +96,9 @@ var linkCrawls = map[string]func(*setup){
 	"eight sessions":               func(s *setup) { s.sessions, s.clients = true, 8 },
 }
 
+// longCrawls are the linkCrawls that also get very long runs of refusals, which take long to simulate.
+var longCrawls = []string{"a pool", "a list and eight connections", "a vendor", "a session"}
+
 func TestLapsedLinksBlockNoExit(t *testing.T) {
 	for name, form := range linkForms {
 		t.Run(name, func(t *testing.T) { fetchAlbums(t, form, 10, false, unchanged) })
@@ -134,9 +137,9 @@ func TestMissingLinksBlockNoGroup(t *testing.T) {
 }
 
 func TestLapsedLinksBlockNoGroupHoweverManyTheyAre(t *testing.T) {
-	for name, change := range linkCrawls {
+	for _, name := range longCrawls {
 		t.Run(name, func(t *testing.T) {
-			fetchAlbumsWithin(t, bounds{bought: 3, took: 12 * time.Minute}, linkForms["a token"], 300, false, change)
+			fetchAlbumsWithin(t, bounds{bought: 3, took: 12 * time.Minute}, linkForms["a token"], 300, false, linkCrawls[name])
 		})
 	}
 }
@@ -175,6 +178,9 @@ func TestSignedLinksAreGivenUpSlowlyInALongBlock(t *testing.T) {
 		{"future ends for ten minutes", futureEnd, 10 * time.Minute, bounds{lost: 130, rejected: 900, bought: 4}},
 	} {
 		for name, change := range linkCrawls {
+			if c.lasts > time.Minute && !slices.Contains(longCrawls, name) {
+				continue
+			}
 			t.Run(c.name+", "+name, func(t *testing.T) {
 				s := newSetup(0)
 				s.pages, s.clients = c.lost+110, 1

@@ -122,7 +122,7 @@ func (s *Site) Availability(e Exit, now time.Time) Availability {
 		WrongPages:   s.wrongPagesOf(x),
 		Rests:        x.rejectionRun.rest.ends.After(now) && moment{s, now}.mayRest(x, x.rejectionRun.sign),
 	}
-	if g.awaitsNewExit(now) { // Retries should find the new exit, although it has never worked.
+	if g.awaitsNewExit(now) && !g.wasPaused { // No pause keeps retries from the old exits, but only the new one can help.
 		a.Unreliable = !e.Joined.After(g.boughtAt)
 	}
 	a.HasRested = a.Rests && now.Sub(x.rejectionRun.last) >= restIfNeeded
