@@ -37,3 +37,21 @@ func TestRun_AdvisesOnLostURLsOnlyIfThereAreAny(t *testing.T) {
 		})
 	}
 }
+
+func TestRun_AdvisesNewLinksForExpiredOnes(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	r := newRunRig(t, map[string]http.HandlerFunc{"shop.test": func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("Expires") != "2900000000" {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		fmt.Fprint(w, "the file ", r.URL.Path)
+	}})
+
+	const links = "'https://shop.test/[1-5].jpg?Expires=2900000000' 'https://shop.test/[6-9].jpg?Expires=1500000000'"
+	got := r.run(t, "curl -s "+links, append(r.inputs, "--attr", "plan=free")...)
+
+	if !strings.Contains(got.notes, "has refused signed links (403) that may have expired; get new links for the lost URLs") {
+		t.Errorf("the summary is\n%s", got.notes)
+	}
+}

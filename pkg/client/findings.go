@@ -11,9 +11,9 @@ type SiteFinding struct {
 	// Target is one host of the site.
 	Target string `json:"target"`
 	// Conclusion is the diagnosis. The values down, failing and testing describe the site's current
-	// state. The values recovered, limits, bans, firewalls, forbids, errs, no_control, rejects_client
-	// and clients_leave describe what happened in the last few minutes. The value never_served stands
-	// for all hosts that were given up in one principal's broad crawl, and Target is an example. The
+	// state. The values recovered, limits, bans, firewalls, forbids, dead_links, errs, no_control,
+	// rejects_client and clients_leave describe what happened in the last few minutes. The value never_served
+	// stands for all hosts that were given up in one principal's broad crawl, and Target is an example. The
 	// value unknown_page warns of a probable block that counts as a page, and rule_matches_all of a
 	// Site's rule that lets no page pass. The value needs_session says that a cookie of a browser
 	// without a session has gone through several exits, and split_login that the requests of a login

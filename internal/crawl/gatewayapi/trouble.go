@@ -98,6 +98,8 @@ const (
 	Firewalls Conclusion = "firewalls"
 	// Forbids means that the site refuses some URLs through exits that work.
 	Forbids Conclusion = "forbids"
+	// DeadLinks means that signed links were given up with a refusal which no exit is known to have caused.
+	DeadLinks Conclusion = "dead_links"
 	// Errs means that some URLs or random requests fail.
 	Errs Conclusion = "errs"
 	// NoControl means that the site has refused requests, and that none of the pages that it serves

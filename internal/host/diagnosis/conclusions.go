@@ -16,7 +16,7 @@ func (d describer) conclusions() (clauses []clause) {
 	order := []gatewayapi.Conclusion{
 		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls,
 		gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
-		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs,
+		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.DeadLinks, gatewayapi.Forbids, gatewayapi.Errs,
 		gatewayapi.ClientsLeave, gatewayapi.NoControl, gatewayapi.RejectsCA,
 	}
 	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
@@ -102,6 +102,8 @@ func (d describer) plainConclusion(f client.SiteFinding, sign string) string {
 		return ""
 	case gatewayapi.NeverServed:
 		return "has served no page"
+	case gatewayapi.DeadLinks:
+		return "has refused signed links" + sign + " that may have expired"
 	case gatewayapi.NoControl:
 		return "has refused requests" + sign +
 			", and the gateway has no page with which to find out why, so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)"

@@ -24,8 +24,8 @@ type Verdict struct {
 // bans, because the summary lists the refused addresses anyway.
 var causes = []gatewayapi.Conclusion{
 	gatewayapi.RejectsCA, gatewayapi.RejectsClient, gatewayapi.Down, gatewayapi.ClientsLeave, gatewayapi.Limits,
-	gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.NoControl, gatewayapi.Testing, gatewayapi.Failing,
-	gatewayapi.Forbids, gatewayapi.Recovered, gatewayapi.Errs,
+	gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.DeadLinks, gatewayapi.NoControl, gatewayapi.Testing,
+	gatewayapi.Failing, gatewayapi.Forbids, gatewayapi.Recovered, gatewayapi.Errs,
 }
 
 const (
@@ -33,6 +33,7 @@ const (
 	replaceAddresses  = "replace the refused addresses"
 	fetchAgain        = "fetch the lost URLs again"
 	leaveOut          = "leave those URLs out of the crawl"
+	renewLinks        = "get new links for the lost URLs"
 	runAgain          = "run the crawl again once it is back"
 )
 
@@ -43,6 +44,7 @@ var actions = map[gatewayapi.Conclusion]string{
 	gatewayapi.Testing:   useOtherAddresses,
 	gatewayapi.Failing:   "test the proxies against it with epx check",
 	gatewayapi.Forbids:   leaveOut,
+	gatewayapi.DeadLinks: renewLinks,
 	gatewayapi.Recovered: fetchAgain,
 	gatewayapi.Errs:      fetchAgain,
 }
@@ -118,7 +120,7 @@ type Ending struct {
 }
 
 // actionsForLosses do nothing for a crawl that has got all of its URLs.
-var actionsForLosses = []string{fetchAgain, leaveOut, runAgain}
+var actionsForLosses = []string{fetchAgain, leaveOut, renewLinks, runAgain}
 
 // Remedy returns the whole sentence, and the command for its action if there is one.
 func (v Verdict) Remedy(in Installation, end Ending) Remedy {

@@ -1,6 +1,11 @@
 package blocks
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
+)
 
 // gaveUp follows a request that has failed for good.
 func (o *observation) gaveUp(rejections []*RejectedTry) {
@@ -14,6 +19,10 @@ func (o *observation) gaveUp(rejections []*RejectedTry) {
 		ep.gaveUp = last.Sign // The exit may still turn out to have caused the rejection.
 	} else {
 		o.learn(meansBadURL, last.Sign)
+	}
+	// A link that is unlikely to have lapsed is simply forbidden if its exit is known to work.
+	if last.link != (rules.LinkTests{}) && (last.Link != ownership.Lasting || last.LeavesLinkOpen()) {
+		o.note(gatewayapi.DeadLinks, last.Sign)
 	}
 	if last.BlamesRequest && !last.ExitNotCleared {
 		o.counters(last.Sign).GaveUp++
