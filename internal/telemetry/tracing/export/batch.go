@@ -40,11 +40,11 @@ func (r *reader) batch() Batch {
 	return b
 }
 
-// queue returns a processor that queues spans and sends them through e. It calls full for each span
-// that does not fit in the queue. full must not block.
-func (b Batch) queue(e sdktrace.SpanExporter, c *Counts, full func()) sdktrace.SpanProcessor {
-	q := &queue{size: int64(b.Queue), c: c, full: full}
-	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(counted{e, c, q}, sdktrace.WithMaxQueueSize(b.Queue),
+// queue returns a processor that queues spans and sends them through e. It reports to failed each
+// span that does not fit in the queue, and each batch that cannot be sent.
+func (b Batch) queue(e sdktrace.SpanExporter, c *Counts, failed *failures) sdktrace.SpanProcessor {
+	q := &queue{size: int64(b.Queue), c: c, full: failed.full}
+	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(counted{e, c, failed, q}, sdktrace.WithMaxQueueSize(b.Queue),
 		sdktrace.WithMaxExportBatchSize(b.Size), sdktrace.WithBatchTimeout(b.Delay),
 		sdktrace.WithExportTimeout(b.Timeout))
 	return q

@@ -30,12 +30,14 @@ func (c *Counts) Dropped() uint64 { return c.dropped.Load() }
 // counted is a span exporter that counts how many spans were sent and how many could not be sent.
 type counted struct {
 	sdktrace.SpanExporter
-	c *Counts
+	c      *Counts
+	failed *failures
 	// q is the queue that the exported spans come from. It is nil if spans are not queued.
 	q *queue
 }
 
-// ExportSpans implements sdktrace.SpanExporter.
+// ExportSpans implements sdktrace.SpanExporter. It logs an error instead of returning it, because the SDK
+// would pass it to the global handler, which may belong to another provider by then.
 func (e counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	if e.q != nil {
 		e.q.waiting.Add(-int64(len(spans)))
@@ -43,10 +45,11 @@ func (e counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 	err := e.SpanExporter.ExportSpans(ctx, spans)
 	if n := uint64(len(spans)); err != nil {
 		e.c.refused.Add(n)
+		e.failed.Handle(err)
 	} else {
 		e.c.sent.Add(n)
 	}
-	return err
+	return nil
 }
 
 // queue is a batch processor that counts the spans that it drops. It accepts no more spans than the

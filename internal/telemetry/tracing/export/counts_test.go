@@ -107,6 +107,29 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 	}
 }
 
+// An export can outlive the stop of its provider. Its failure must not silence those of the next one.
+func TestAFailureIsLoggedByItsOwnProvider(t *testing.T) {
+	release := make(chan struct{})
+	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		<-release
+		w.WriteHeader(http.StatusBadRequest)
+	}))
+	defer collector.Close()
+	settings := map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": collector.URL}
+
+	first, second := &lines{}, &lines{}
+	stopFirst := startCounted(t, first, &bytes.Buffer{}, settings, nil)
+	span(t, "work")
+	stopSecond := startCounted(t, second, &bytes.Buffer{}, settings, nil)
+	close(release)
+	stopFirst()
+	stopSecond()
+
+	if !strings.Contains(first.String(), "HTTP 400") || strings.Contains(second.String(), "HTTP 400") {
+		t.Errorf("the first provider has logged\n%s\nand the second\n%s", first, second)
+	}
+}
+
 // A dropped span must not keep a slot in the queue.
 func TestRoomInTheQueueComesBack(t *testing.T) {
 	r := otlptest.New(t)

@@ -68,9 +68,9 @@ func Start(ctx context.Context, s Settings, o Options) (stop func(), err error) 
 		}
 
 		if name == Console {
-			opts = append(opts, sdktrace.WithSyncer(counted{e, counts, nil}))
+			opts = append(opts, sdktrace.WithSyncer(counted{e, counts, failed, nil}))
 		} else {
-			opts = append(opts, sdktrace.WithSpanProcessor(s.Batch.queue(e, counts, failed.full)))
+			opts = append(opts, sdktrace.WithSpanProcessor(s.Batch.queue(e, counts, failed)))
 		}
 	}
 
