@@ -331,3 +331,16 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 		})
 	}
 }
+
+// The front page is fetched ever more rarely, so its usual refusal must be kept for as long as links work.
+func TestSignedLinksWaitOutABlockPageLateInASlowCrawl(t *testing.T) {
+	s := newSetup(0)
+	s.pages, s.clients, s.pageTime = 130, 1, 15*time.Second
+	fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
+	s.model = either(outageAfter(130, time.Minute, blockPage), s.model)
+
+	r := crawlWithGateway(t, *s)
+	if err := (bounds{rejected: 250, bought: 1}).check(r); err != nil {
+		t.Errorf("%v; %v", r, err)
+	}
+}

@@ -121,6 +121,10 @@ func (b *Book) wantsCheck(a Audience, page Control, now time.Time) bool {
 // fetch again through every exit. The front page must be tried in advance, because that is
 // impossible once the site has banned every exit.
 func (b *Book) wantsFrontPage(a Audience, now time.Time) bool {
+	if all := b.byAudience.Get(a.ofAllGroups()); all != nil {
+		all.seen = now // The usual refusal must outlast the growing intervals between these requests.
+	}
+
 	c := b.open(a, now)
 	hasControl := now.Sub(c.learned) < refreshAfter && b.usable(a, now) != nil
 	if hasControl || now.Sub(c.frontPage) < refreshAfter {
