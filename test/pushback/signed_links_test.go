@@ -344,3 +344,8 @@ func TestSignedLinksWaitOutABlockPageLateInASlowCrawl(t *testing.T) {
 		t.Errorf("%v; %v", r, err)
 	}
 }
+
+func TestMissingLinksWaitOnlyOnceForAPoolThatStartsNoExit(t *testing.T) {
+	noNewExit := func(s *setup) { s.newExit = 24 * time.Hour }
+	fetchAlbumsWithin(t, bounds{bought: 1, took: 7 * time.Minute}, futureEnd, 100, false, noNewExit)
+}
