@@ -58,7 +58,8 @@ func (s signature) linkAt(now time.Time) Link {
 }
 
 // signatureOf reads the parameters of url. They can also be in the path, or in the value of another
-// parameter, as in Akamai's hdnts=exp=1700000000~hmac=3f9a.
+// parameter, as in Akamai's hdnts=exp=1700000000~hmac=3f9a. A time that cannot be parsed states no end,
+// because sites also use these names for other things.
 func signatureOf(url string) (s signature) {
 	var issued time.Time
 	var lifetime time.Duration
