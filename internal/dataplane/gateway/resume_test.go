@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -315,7 +316,10 @@ func TestResume_ContinuesAFileThatFallsSilent(t *testing.T) {
 			file := inBackground(func() fetched {
 				return g.crawler(parameters).fetch(t.Context(), "https://shop.test/")
 			})
-			w.advanceUntil(stopped, 7*time.Second, "the rest is asked for", func() bool { return w.count("/") > 1 })
+			// A first response that is late on a busy machine gets a second try, which asks for the whole file.
+			w.advanceUntil(stopped, 7*time.Second, "the rest is asked for", func() bool {
+				return slices.ContainsFunc(w.seen(), func(v visit) bool { return v.Header.Get("Range") != "" })
+			})
 			if eventually.Receive(t, "the file", file).body != longPage(1) {
 				t.Error("the file differs")
 			}
