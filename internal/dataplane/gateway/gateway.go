@@ -175,6 +175,8 @@ type Options struct {
 	Log   logr.Logger
 	// IdleTime is how long an unused connection is kept, as in transport.Options.
 	IdleTime time.Duration
+	// IgnoreSpeed is as in exits.Options.
+	IgnoreSpeed bool
 	// ClientStopping reports whether the gateway's only client has been told to stop, as in
 	// exits.Options.
 	ClientStopping func() bool
@@ -275,7 +277,7 @@ func New(o Options) *Gateway {
 		Lease: g.operator.Lease, Transport: g.transport, Opener: opener, Pacing: g.pacing, Usage: g.usage,
 		Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: patience, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
-		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch,
+		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch, IgnoreSpeed: o.IgnoreSpeed,
 		Seed: o.Network.Seed, Trace: o.Network.Trace,
 	})
 	g.sender = send.New(sites, g.history, o.Clock)

@@ -264,7 +264,7 @@ type replica struct {
 const dialTimeoutToAwait = 15 * time.Second
 
 // patientClock is the real clock, but never finds a try late. Otherwise a busy machine would add
-// second tries to the requests that a test counts.
+// second tries to the requests that a test counts. A gateway with this clock finds no exit slow either.
 type patientClock struct{ clock.RealClock }
 
 func (c patientClock) AfterFunc(d time.Duration, f func()) clock.Timer {
@@ -308,6 +308,7 @@ func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 	for _, c := range change {
 		c(&o)
 	}
+	_, o.IgnoreSpeed = o.Clock.(patientClock)
 	if _, isStopped := o.Clock.(interface{ Step(time.Duration) }); isStopped {
 		calls := &http.Transport{}
 		r.Cleanup(calls.CloseIdleConnections)

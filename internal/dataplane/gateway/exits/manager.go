@@ -54,6 +54,9 @@ type Options struct {
 	ClientStopping func() bool
 	// MaxSessions bounds the sessions of one principal.
 	MaxSessions int
+	// IgnoreSpeed lets no exit count as slow. It is for tests in real time, in which a busy machine
+	// would otherwise decide which exit a request gets.
+	IgnoreSpeed bool
 	// Trace receives the decisions about rejections in a simulation. Otherwise it is nil.
 	Trace blocks.Tracer
 	// Seed fixes the order in which idle proxies are first used, and the exit IDs that are
@@ -109,7 +112,7 @@ func New(o Options) *Manager {
 	m.queuedControls = queuedControls{}
 	m.demand.byKey = map[demandKey]*demand{}
 	m.evidence = evidence.New(evidence.Options{
-		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost,
+		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost, IgnoreSpeed: o.IgnoreSpeed,
 		IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },
 		Trace:  o.Trace,
 	})

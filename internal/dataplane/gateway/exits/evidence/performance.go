@@ -13,7 +13,8 @@ import (
 // Performance records the speed and the failures of tries. Package quality decides which speeds and
 // failures are usual.
 type Performance struct {
-	table quality.Table
+	table        quality.Table
+	ignoresSpeed bool
 	// noticed has the proxies that may have a finding to report to users.
 	noticed map[*Proxy]*gatewayapi.Proxy
 }
@@ -128,6 +129,9 @@ func (p *Performance) Overtaken(sub *Subject, waited time.Duration, now time.Tim
 }
 
 func (p *Performance) addSpeed(sub *Subject, record *quality.Site, took quality.Timing, now time.Time) {
+	if p.ignoresSpeed {
+		return
+	}
 	if sub.Bound {
 		if sub.VendorID == nil { // a new session gets a new ID anyway
 			record.BoundSpeeds.Add(sub.ExitID, took, now)

@@ -29,7 +29,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
 )
 
-// Options configure a Store. All are required.
+// Options configure a Store. All are required, except IgnoreSpeed and Trace.
 type Options struct {
 	// MayRefetch reports whether a page may be fetched again as a control request. See blocks.NewTable.
 	MayRefetch func(principal, address, path string) bool
@@ -37,6 +37,8 @@ type Options struct {
 	Waiting func(host string) int
 	// IsGone reports whether the proxy with that name and ID has been removed or replaced.
 	IsGone func(name, id string) bool
+	// IgnoreSpeed lets no exit count as slow.
+	IgnoreSpeed bool
 	// Trace receives the decisions about rejections in a simulation. Otherwise it is nil.
 	Trace blocks.Tracer
 }
@@ -61,7 +63,7 @@ func New(o Options) *Store {
 	known.Trace = o.Trace
 	return &Store{
 		o: o, Sites: Sites{known: known}, Bans: Bans{known: known},
-		Performance: Performance{noticed: map[*Proxy]*gatewayapi.Proxy{}},
+		Performance: Performance{ignoresSpeed: o.IgnoreSpeed, noticed: map[*Proxy]*gatewayapi.Proxy{}},
 		Refusals:    Refusals{awaitingProbe: map[string]*refusal{}},
 		Health: Health{
 			failing: map[string]struct{}{},
