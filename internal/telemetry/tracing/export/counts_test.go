@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"go.uber.org/goleak"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
@@ -18,6 +20,9 @@ import (
 // collector.
 func TestEverySpanIsAccountedFor(t *testing.T) {
 	tier.Standard(t)
+	// The export to the slow collector outlives its provider, and ends with its own timeout.
+	t.Cleanup(func() { eventually.Succeeds(t, "the exporters to end", func() error { return goleak.Find() }) })
+
 	const batches, each = 50, 2 // a span and one below
 	answer := func(status int) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
