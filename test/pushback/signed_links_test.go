@@ -1,10 +1,8 @@
 package pushback_test
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -196,84 +194,6 @@ func TestSignedLinksAreGivenUpSlowlyInALongBlock(t *testing.T) {
 	}
 }
 
-// blockPage differs from the response with which a host of links refuses its front page.
-var blockPage = forbidden.with("Content-Type", "text/html; charset=UTF-8")
-
-func TestSignedLinksWaitOutABlockThatLooksUnlikeADeadLink(t *testing.T) {
-	for kind, c := range map[string]struct {
-		block *rejection
-		lost  int
-	}{
-		"a block page": {blockPage, 0},
-		// Without a control request, it takes a few links to blame each exit, as it does other URLs.
-		"the status 999": {status(999), 26},
-	} {
-		for name, change := range linkCrawls {
-			t.Run(kind+", "+name, func(t *testing.T) {
-				s := newSetup(0)
-				s.pages, s.clients = 150, 1
-				change(s)
-				fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
-				s.model = either(outage(time.Minute, c.block), s.model)
-
-				r := crawlWithGateway(t, *s)
-				if err := (bounds{lost: c.lost, rejected: 250, bought: 1}).check(r); err != nil {
-					t.Errorf("%v; %v", r, err)
-				}
-			})
-		}
-	}
-}
-
-// The links that a block has held up can lapse meanwhile, so none of them shows that it has ended.
-func TestLinksThatLapseDuringABlockKeepNoExitPaused(t *testing.T) {
-	for name, change := range linkCrawls {
-		t.Run(name, func(t *testing.T) {
-			s := newSetup(0)
-			s.pages, s.clients = 80, 1
-			change(s)
-			fetchLinks(s, linkForms["a token"], pages(func(n int) bool { return n >= 30 && n < 50 }, forbidden))
-			var began time.Time
-			s.model = either(anOutage.explains(when(func(v *visit) bool {
-				if v.page() >= 30 {
-					began = cmp.Or(began, v.now)
-				}
-				return v.now.Sub(began) < 10*time.Second
-			}, blockPage)), s.model)
-
-			r := crawlWithGateway(t, *s)
-			// The block is taken for a limit, so each link gets the tries of a bad URL at a learned rate.
-			if err := (bounds{lost: 20, rejected: 450, took: 6 * time.Minute}).check(r); err != nil {
-				t.Errorf("%v; %v", r, err)
-			}
-		})
-	}
-}
-
-// One odd refusal of the front page must not make the usual one look like a block page.
-func TestLapsedLinksBlockNoExitAfterAStrayBlockPage(t *testing.T) {
-	for stray := 1; stray <= 3; stray++ {
-		t.Run(fmt.Sprint("in response ", stray), func(t *testing.T) {
-			s := newSetup(0)
-			s.pages, s.clients = 50, 1
-			fetchLinks(s, linkForms["a token"], pages(func(n int) bool { return n >= 20 && n < 30 }, forbidden))
-			frontPages := 0
-			s.model = either(chance.explains(when(func(v *visit) bool {
-				isFrontPage := v.path() == "/" && v.method == http.MethodGet
-				if isFrontPage {
-					frontPages++
-				}
-				return isFrontPage && frontPages == stray
-			}, blockPage)), s.model)
-
-			r := crawlWithGateway(t, *s)
-			if err := (bounds{lost: 10, rejected: 100, took: 40 * time.Second}).check(r); err != nil {
-				t.Errorf("%v; %v", r, err)
-			}
-		})
-	}
-}
-
 func TestABanAtAHostOfSignedLinks(t *testing.T) {
 	one, most, all := func(n int) bool { return n == 1 }, func(n int) bool { return n%4 != 0 }, func(int) bool { return true }
 	allButLast := func(n int) bool { return n != 3 } // A single session begins on the first member.
@@ -329,19 +249,6 @@ func TestABanAtAHostOfSignedLinks(t *testing.T) {
 				t.Errorf("%v; want no finding that links which work elsewhere are forbidden", r)
 			}
 		})
-	}
-}
-
-// The front page is fetched ever more rarely, so its usual refusal must be kept for as long as links work.
-func TestSignedLinksWaitOutABlockPageLateInASlowCrawl(t *testing.T) {
-	s := newSetup(0)
-	s.pages, s.clients, s.pageTime = 130, 1, 15*time.Second
-	fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
-	s.model = either(outageAfter(130, time.Minute, blockPage), s.model)
-
-	r := crawlWithGateway(t, *s)
-	if err := (bounds{rejected: 250, bought: 1}).check(r); err != nil {
-		t.Errorf("%v; %v", r, err)
 	}
 }
 

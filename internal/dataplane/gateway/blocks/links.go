@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
@@ -90,6 +91,13 @@ func (o *observation) tryNewAddress(x *exit, r *RejectedTry) {
 		g.tried = false // Old exits that work again would not show that the site ignores addresses.
 		o.moveGroup(x.Exit, newcomerRefused)
 	}
+}
+
+// mayBeNewErrorPage reports whether the block page for which x is paused may be the host's new way of
+// refusing its front page. That would never end, so only a link can show that x works.
+func (m moment) mayBeNewErrorPage(x *exit, check *Check) bool {
+	isAlwaysRefused := check.Control.UsualRefusal != site.Outline{}
+	return isAlwaysRefused && x.phase == paused && m.now.Sub(x.rejectionRun.since) >= shortBlock
 }
 
 // linkTests returns the planned tests of r, which last longer while its pool starts a new exit.

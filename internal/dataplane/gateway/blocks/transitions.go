@@ -330,7 +330,7 @@ func (o *observation) scheduleTests(x *exit, check *Check, lacksTester bool) {
 	requestWillNotDo := mayDecideBan || mayBeCached || run.sign == site.Timeout || lacksTester
 	pauseNeedsControl := x.phase == paused && requestWillNotDo && run.end.Sub(o.now) <= model.LongestPause
 	needsControl := x.phase == banned || pauseNeedsControl
-	hasControl := check.trusted || check.Control.Source > model.FrontPage
+	hasControl := check.trusted && !o.mayBeNewErrorPage(x, check) || check.Control.Source > model.FrontPage
 	if !hasControl || !needsControl || x.Rotating {
 		x.leaveTestToRequest()
 		check.step.Kind = Stop

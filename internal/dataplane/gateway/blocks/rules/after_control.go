@@ -94,6 +94,14 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Cause: ExitByControl},
 	},
 	{
+		// An earlier block has covered the front page, but the next one may cover only the links.
+		Name: "only-front-page-clears-exit",
+		When: func(v EndedCheck) bool {
+			return v.Answer == ExitWorks && v.Source == model.FrontPage && v.MayBeDead && !v.HasExpired
+		},
+		Then: Conclusion{Cause: NotTheExit, Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true, ExitNotCleared: true}},
+	},
+	{
 		// The control request has worked, so the URL or chance is to blame. Errors and limits are often
 		// temporary, and so are refusals at a site where earlier ones were.
 		Name: "exit-works-and-sign-passes",
