@@ -153,13 +153,14 @@ func TestFreshLinksEndAPauseThatANewErrorPageHasCaused(t *testing.T) {
 	}
 }
 
-// The links that test a paused exit must not be used up by those tests.
+// The images have shown that the exits work, and the links that test them must not be used up.
 func TestSignedLinksOutlastALongBlockPage(t *testing.T) {
 	for name, change := range linkCrawls {
 		t.Run(name, func(t *testing.T) {
 			s := newSetup(0)
 			s.pages, s.clients = 80, 1
 			change(s)
+			asImages(s)
 			fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
 			s.model = either(outage(2*time.Minute, blockPage), s.model)
 
@@ -172,5 +173,25 @@ func TestSignedLinksOutlastALongBlockPage(t *testing.T) {
 				t.Errorf("%v; %v", r, err)
 			}
 		})
+	}
+}
+
+func TestSignedImagesOutlastABanOfTheirPoolWithABlockPage(t *testing.T) {
+	s := newSetup(0)
+	s.clients = 8
+	asImages(s)
+	fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
+	banned, requests := map[string]bool{}, 0
+	for n := range s.members {
+		banned[member(n)] = true
+	}
+	s.model = either(aBan.explains(when(func(v *visit) bool {
+		requests++
+		return requests > 60 && banned[v.address]
+	}, blockPage)), s.model)
+
+	r := crawlWithGateway(t, *s)
+	if err := (bounds{rejected: 80, bought: s.members}).check(r); err != nil {
+		t.Errorf("%v; %v", r, err)
 	}
 }

@@ -28,6 +28,8 @@ type history struct {
 	lastExit string
 	// servedElsewhere says that another gateway has got a normal response.
 	servedElsewhere bool
+	// servesPages says that a client has got a page, as opposed to a static file.
+	servesPages bool
 	// slowest is the last Served.Slowest.
 	slowest time.Duration
 

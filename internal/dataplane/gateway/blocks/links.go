@@ -93,6 +93,12 @@ func (o *observation) tryNewAddress(x *exit, r *RejectedTry) {
 	}
 }
 
+// mayServeToAnybody reports whether a banned address might get the response e too. At a host without
+// pages, signed files are what the host guards.
+func (s *Site) mayServeToAnybody(e *Served) bool {
+	return e.Static && (e.Link == ownership.Unsigned || s.history.servesPages)
+}
+
 // mayBeNewErrorPage reports whether the block page for which x is paused may be the host's new way of
 // refusing its front page. That would never end, so only a link can show that x works.
 func (m moment) mayBeNewErrorPage(x *exit, check *Check) bool {
