@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
 // refusingStory is about a site that challenges the exits, which blocks a new group after three.
@@ -155,6 +156,21 @@ func TestGroup_WorksWithStaticFilesOnlyAtASiteThatRefusesThemToo(t *testing.T) {
 	s.warmUp(listed)
 	if !s.site.Group("list").HasWorked {
 		t.Error("a file does not show that the list works")
+	}
+}
+
+func TestGroup_WorksWithSignedFilesOnlyAtASiteWithoutPages(t *testing.T) {
+	for _, hasPages := range []bool{false, true} {
+		s := newStory(t)
+		if hasPages {
+			s.warmUp(list(1)...)
+		}
+
+		s.reply(okFile)
+		s.get(pool(1)[0], "", func(f *fetch) { f.Link = ownership.Lasting })
+		if works := s.site.Group("pool").HasWorked; works == hasPages {
+			t.Errorf("the site has pages: %t; a signed file shows that the pool works: %t", hasPages, works)
+		}
 	}
 }
 
