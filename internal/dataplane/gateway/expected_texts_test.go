@@ -7,8 +7,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -161,6 +165,39 @@ func TestExpect_OneBlockPageForTheWholePoolStillLeadsToTheNextTier(t *testing.T)
 
 	isBlocked.Store(true)
 	w.want("the crawl", fmt.Sprint(c.tally(5, 14, 1, under("/item/"), priceClass)), "{10 0 0}")
+}
+
+// lateTimers is a stopped clock whose time can pass without its timers firing, as on a busy machine.
+type lateTimers struct {
+	*clocktesting.FakeClock
+	ahead atomic.Int64
+}
+
+func (c *lateTimers) Now() time.Time { return c.FakeClock.Now().Add(time.Duration(c.ahead.Load())) }
+
+func (c *lateTimers) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
+
+func TestExpect_ARequestWithoutAWaitMovesUpWhileTheTestOfThePoolIsOverdue(t *testing.T) {
+	var isBlocked atomic.Bool
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		if isBlocked.Load() && !v.paid() {
+			holdOnPage(rw, v)
+		} else {
+			sendItem(rw, v, priceClass)
+		}
+	})
+	w.addExits("a", "b")
+	w.addVendor(sticky(), dear)
+	w.setSite(expectingText(priceClass, "/item/"))
+	late := &lateTimers{FakeClock: clocktesting.NewFakeClock(time.Now())}
+	c := w.startInspector(func(o *gateway.Options) { o.Clock = late }).crawler(withoutLateTries)
+	c.tally(1, 4, 1, under("/item/"), priceClass)
+
+	isBlocked.Store(true)
+	for n := 5; n < 25; n++ {
+		w.want("a page", fmt.Sprint(c.tally(n, n, 1, under("/item/"), priceClass)), "{1 0 0}")
+		late.ahead.Add(int64(30 * time.Millisecond))
+	}
 }
 
 func TestExpect_AnEditedTextFreesTheExitsThatHaveLackedIt(t *testing.T) {

@@ -102,6 +102,7 @@ func (c *chooser) prefersPause(p pause) bool {
 	// Another URL of the host has had its chance in the higher tiers.
 	isExhausted := p.hopeless && c.request.crawled.Effort(c.now) == breadth.Single
 	// What looks like an outage may hit only this tier, so it keeps requests there for only one wait.
-	endsInTime := p.until.Before(c.forFirstWait(p))
+	// A pause outlasts its end while its exit is tested.
+	endsInTime := policy.Later(p.until, c.now).Before(c.forFirstWait(p))
 	return endsInTime || isExhausted || c.request.Page.staysInTier()
 }
