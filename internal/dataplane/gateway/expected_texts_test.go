@@ -148,7 +148,8 @@ func TestExpect_ARenamedClassIsNamedAndCostsNoExit(t *testing.T) {
 	}
 }
 
-func TestExpect_OneBlockPageForTheWholePoolStillLeadsToTheNextTier(t *testing.T) {
+// newWebThatBlocksItsPool returns a web whose site sends a block page to all but the vendor once the flag is set.
+func newWebThatBlocksItsPool(t *testing.T) (*web, *atomic.Bool) {
 	var isBlocked atomic.Bool
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		if isBlocked.Load() && !v.paid() {
@@ -160,6 +161,11 @@ func TestExpect_OneBlockPageForTheWholePoolStillLeadsToTheNextTier(t *testing.T)
 	w.addExits("a", "b")
 	w.addVendor(sticky(), dear)
 	w.setSite(expectingText(priceClass, "/item/"))
+	return w, &isBlocked
+}
+
+func TestExpect_OneBlockPageForTheWholePoolStillLeadsToTheNextTier(t *testing.T) {
+	w, isBlocked := newWebThatBlocksItsPool(t)
 	c := w.startInspector().crawler(withoutLateTries)
 	c.tally(1, 4, 1, under("/item/"), priceClass)
 
@@ -178,17 +184,7 @@ func (c *lateTimers) Now() time.Time { return c.FakeClock.Now().Add(time.Duratio
 func (c *lateTimers) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 func TestExpect_ARequestWithoutAWaitMovesUpWhileTheTestOfThePoolIsOverdue(t *testing.T) {
-	var isBlocked atomic.Bool
-	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
-		if isBlocked.Load() && !v.paid() {
-			holdOnPage(rw, v)
-		} else {
-			sendItem(rw, v, priceClass)
-		}
-	})
-	w.addExits("a", "b")
-	w.addVendor(sticky(), dear)
-	w.setSite(expectingText(priceClass, "/item/"))
+	w, isBlocked := newWebThatBlocksItsPool(t)
 	late := &lateTimers{FakeClock: clocktesting.NewFakeClock(time.Now())}
 	c := w.startInspector(func(o *gateway.Options) { o.Clock = late }).crawler(withoutLateTries)
 	c.tally(1, 4, 1, under("/item/"), priceClass)
