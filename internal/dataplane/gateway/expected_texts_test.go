@@ -173,16 +173,6 @@ func TestExpect_OneBlockPageForTheWholePoolStillLeadsToTheNextTier(t *testing.T)
 	w.want("the crawl", fmt.Sprint(c.tally(5, 14, 1, under("/item/"), priceClass)), "{10 0 0}")
 }
 
-// lateTimers is a stopped clock whose time can pass without its timers firing, as on a busy machine.
-type lateTimers struct {
-	*clocktesting.FakeClock
-	ahead atomic.Int64
-}
-
-func (c *lateTimers) Now() time.Time { return c.FakeClock.Now().Add(time.Duration(c.ahead.Load())) }
-
-func (c *lateTimers) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
-
 func TestExpect_ARequestWithoutAWaitMovesUpWhileTheTestOfThePoolIsOverdue(t *testing.T) {
 	w, isBlocked := newWebThatBlocksItsPool(t)
 	late := &lateTimers{FakeClock: clocktesting.NewFakeClock(time.Now())}

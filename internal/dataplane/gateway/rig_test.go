@@ -28,7 +28,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
@@ -262,21 +261,6 @@ type replica struct {
 // dialTimeoutToAwait is for the tests that wait for a socket's deadline, which is in real time. It is no
 // shorter than the program's default, because their other connections must meet it on a busy machine.
 const dialTimeoutToAwait = 15 * time.Second
-
-// patientClock is the real clock, but never finds a try late. Otherwise a busy machine would add
-// second tries to the requests that a test counts. A gateway with this clock finds no exit slow either.
-type patientClock struct{ clock.RealClock }
-
-func (c patientClock) AfterFunc(d time.Duration, f func()) clock.Timer {
-	if d == quality.LeastSilence {
-		return patientTimer{c.RealClock.AfterFunc(time.Hour, f)}
-	}
-	return c.RealClock.AfterFunc(d, f)
-}
-
-type patientTimer struct{ clock.Timer }
-
-func (t patientTimer) Reset(time.Duration) bool { return t.Timer.Reset(time.Hour) }
 
 // patientCalls carries the calls of a gateway whose clock is stopped, and ignores their deadlines.
 // Those are in real time, so a call can miss one on a busy machine. The gateway would then wait for
