@@ -101,8 +101,9 @@ func (c *chooser) stayInTier(tier policy.Tier, proxies *inventory.TierList) (_ c
 func (c *chooser) prefersPause(p pause) bool {
 	// Another URL of the host has had its chance in the higher tiers.
 	isExhausted := p.hopeless && c.request.crawled.Effort(c.now) == breadth.Single
+	// The planned end can lie in the past, because the exit stays paused until its test has passed.
+	end := policy.Later(p.until, c.now)
 	// What looks like an outage may hit only this tier, so it keeps requests there for only one wait.
-	// A pause outlasts its end while its exit is tested.
-	endsInTime := policy.Later(p.until, c.now).Before(c.forFirstWait(p))
+	endsInTime := end.Before(c.forFirstWait(p))
 	return endsInTime || isExhausted || c.request.Page.staysInTier()
 }
