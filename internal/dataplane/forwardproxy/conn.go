@@ -50,7 +50,8 @@ type conn struct {
 	route Route
 	// body is the body of the response to the current request or CONNECT.
 	body message.Body
-	// tunnelMeter is the meter of the current response, and counts the bytes of a tunnel.
+	// tunnelMeter is the meter of the current response. Only the two directions of a tunnel use it,
+	// because they begin after it is set. An upload may run before and after that.
 	tunnelMeter message.TunnelMeter
 	// rec is the access log's entry for the current tunnel or request.
 	rec record
@@ -348,17 +349,11 @@ type (
 // Moved implements wire.Meter.
 func (m *sent) Moved(n int) {
 	m.rec.up.Add(int64(n))
-	if m.tunnelMeter != nil {
-		m.tunnelMeter.Moved(n, 0)
-	}
 	m.idle.touch()
 }
 
 // Moved implements wire.Meter.
 func (m *received) Moved(n int) {
 	m.rec.down.Add(int64(n))
-	if m.tunnelMeter != nil {
-		m.tunnelMeter.Moved(0, n)
-	}
 	m.idle.touch()
 }

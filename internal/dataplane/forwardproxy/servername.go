@@ -26,7 +26,7 @@ var accessDenied = []byte{21, 3, 3, 0, 2, 2, 49}
 func (c *conn) pumpAfterHello(hop *wire.Conn) {
 	switch err := c.checkHello(); {
 	case err == nil:
-		go c.pump(hop, c.Conn, (*sent)(c)) // a new goroutine has a small stack; see tunnel
+		go c.pump(hop, c.Conn, (*tunnelUp)(c)) // a new goroutine has a small stack; see tunnel
 	case errors.Is(err, io.EOF):
 		c.endDirection(hop, c.Conn, nil)
 	default:

@@ -53,9 +53,9 @@ func (c *conn) tunnel() {
 	if c.route.ChecksServerName() {
 		go c.pumpAfterHello(hop)
 	} else {
-		go c.pump(hop, c.Conn, (*sent)(c))
+		go c.pump(hop, c.Conn, (*tunnelUp)(c))
 	}
-	go c.pump(c.Conn, hop, (*received)(c))
+	go c.pump(c.Conn, hop, (*tunnelDown)(c))
 }
 
 // pump copies one direction of a tunnel. When src ends, it half-closes dst.
@@ -81,5 +81,27 @@ func (c *conn) endDirection(dst, src *wire.Conn, err error) {
 
 	if c.directions.Add(-1) == 0 {
 		c.close(closeNow)
+	}
+}
+
+// These types are views of a conn that implement wire.Meter, one for each direction of a tunnel.
+type (
+	tunnelUp   conn
+	tunnelDown conn
+)
+
+// Moved implements wire.Meter.
+func (m *tunnelUp) Moved(n int) {
+	(*sent)(m).Moved(n)
+	if m.tunnelMeter != nil {
+		m.tunnelMeter.Moved(n, 0)
+	}
+}
+
+// Moved implements wire.Meter.
+func (m *tunnelDown) Moved(n int) {
+	(*received)(m).Moved(n)
+	if m.tunnelMeter != nil {
+		m.tunnelMeter.Moved(0, n)
 	}
 }
