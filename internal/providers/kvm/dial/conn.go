@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+	"k8s.io/utils/clock"
 )
 
 // closeWait limits how long Close waits for the SSH library's goroutines to exit.
@@ -23,15 +24,14 @@ type conn struct {
 	once    sync.Once
 }
 
-// newConn returns a conn that monitors client and sends it keepalives at the interval every, until
-// Close is called.
-func newConn(tcp net.Conn, client *ssh.Client, every time.Duration) *conn {
+// newConn returns a conn that monitors client and sends it keepalives, until Close is called.
+func newConn(tcp net.Conn, client *ssh.Client, clk clock.WithTickerAndDelayedExecution) *conn {
 	c := &conn{tcp: tcp, stop: make(chan struct{}), gone: make(chan struct{})}
 	go func() {
 		_ = client.Wait()
 		close(c.gone)
 	}()
-	c.helpers.Go(func() { c.keepalive(client, every) })
+	c.helpers.Go(func() { c.keepalive(client, clk) })
 	return c
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+	"k8s.io/utils/clock"
+	testingclock "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
@@ -206,6 +208,29 @@ func TestManyAtOnce(t *testing.T) {
 	r.nothingLeft()
 }
 
+// keepaliveClock is a fake clock that reports when the timeout of a keepalive has begun.
+type keepaliveClock struct {
+	*testingclock.FakeClock
+	begun chan struct{}
+}
+
+func (c keepaliveClock) AfterFunc(d time.Duration, f func()) clock.Timer {
+	defer func() { c.begun <- struct{}{} }()
+	return c.FakeClock.AfterFunc(d, f)
+}
+
+func (c keepaliveClock) sendKeepalive(t *testing.T) {
+	t.Helper()
+	c.awaitNoTimeout(t)
+	c.Step(dial.KeepaliveEvery)
+	eventually.Receive(t, "a keepalive", c.begun)
+}
+
+func (c keepaliveClock) awaitNoTimeout(t *testing.T) {
+	t.Helper()
+	eventually.True(t, "only the ticker to wait", func() bool { return c.Waiters() == 1 })
+}
+
 // A host that loses power sends nothing more, not even a TCP reset, so only the keepalive can end a
 // blocked read.
 func TestKeepaliveEndsReads(t *testing.T) {
@@ -223,19 +248,22 @@ func TestKeepaliveEndsReads(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	const every = 100 * time.Millisecond
-	c, err := dial.NewConn(tcp, ssh.NewClient(transport, channels, requests), dial.DefaultSocket, every)
+	clk := keepaliveClock{testingclock.NewFakeClock(time.Now()), make(chan struct{}, 1)}
+	c, err := dial.NewConn(tcp, ssh.NewClient(transport, channels, requests), clk)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 
 	for range 3 {
-		<-time.After(every)
+		clk.sendKeepalive(t)
+		clk.awaitNoTimeout(t)
 		roundTrip(t, c, "a host that answers keeps its connection")
 	}
 
 	r.SilenceAll()
+	clk.sendKeepalive(t)
+	clk.Step(dial.KeepaliveEvery)
 	eventually.Returns(t, "a read", func() {
 		if _, err := c.Read(make([]byte, 1)); err == nil {
 			t.Error("a read of nothing")

@@ -2,16 +2,18 @@ package dial
 
 import (
 	"net"
-	"time"
 
 	"golang.org/x/crypto/ssh"
+	"k8s.io/utils/clock"
 )
 
-// NewConn opens a channel to the socket with a custom keepalive interval, so that a test need not
-// wait for the default interval.
-func NewConn(tcp net.Conn, client *ssh.Client, socket string, every time.Duration) (net.Conn, error) {
-	c := newConn(tcp, client, every)
-	channel, err := client.Dial("unix", socket)
+// KeepaliveEvery is keepaliveEvery.
+const KeepaliveEvery = keepaliveEvery
+
+// NewConn opens a channel to the default socket, and times its keepalives with clk.
+func NewConn(tcp net.Conn, client *ssh.Client, clk clock.WithTickerAndDelayedExecution) (net.Conn, error) {
+	c := newConn(tcp, client, clk)
+	channel, err := client.Dial("unix", DefaultSocket)
 	c.Conn = channel
 	return c, err
 }

@@ -15,60 +15,51 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // stages maps each point at which the server can stop responding during Dial to the step that the
-// error message must name.
+// error message must name. To the client, silence at Auth is the same as silence at Channel.
 var stages = map[sshtest.Point]string{
 	sshtest.Accept:      "SSH handshake",
 	sshtest.KeyExchange: "authenticate",
-	sshtest.Auth:        "open libvirt's socket",
 	sshtest.Channel:     "open libvirt's socket",
 }
 
-// untilStage is enough time for Dial to reach the point at which the server stops responding, even
-// on a busy machine.
-const untilStage = time.Second
-
-func TestDeadlineAtEachStage(t *testing.T) {
-	tier.Standard(t)
-	r := newRig(t, sshtest.Options{})
-	for at, doing := range stages {
-		r.SetFault(sshtest.Fault{At: at, Do: sshtest.Silence})
-		ctx, cancel := context.WithTimeout(t.Context(), untilStage)
-		c, err := r.target.Dial(ctx)
-		cancel()
-		if c != nil {
-			t.Fatal("a connection to a silent host")
-		}
-
-		isFor(t, err, dial.Timeout, r.Address(), doing)
-		if !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v is no DeadlineExceeded", err)
-		}
-		r.nothingLeft()
-	}
+// endingWith is a context whose error is cause once it has ended, so that a test can choose the
+// moment at which a deadline passes.
+type endingWith struct {
+	context.Context //nolint:containedctx // it is a context itself
+	cause           error
 }
 
-func TestCancelAtEachStage(t *testing.T) {
-	tier.Standard(t)
-	r := newRig(t, sshtest.Options{})
-	for at, doing := range stages {
-		r.SetFault(sshtest.Fault{At: at, Do: sshtest.Silence})
-		ctx, cancel := context.WithCancel(t.Context())
-		timer := time.AfterFunc(untilStage, cancel)
-		eventually.Returns(t, "a cancelled Dial", func() {
-			_, err := r.target.Dial(ctx)
-			isFor(t, err, dial.Timeout, r.Address(), doing, "cancelled")
-			if !errors.Is(err, context.Canceled) {
-				t.Errorf("%v is no Canceled", err)
-			}
-		})
+func (c endingWith) Err() error {
+	if c.Context.Err() == nil {
+		return nil
+	}
+	return c.cause
+}
 
-		timer.Stop()
-		cancel()
-		r.nothingLeft()
+func TestContextThatEndsAtEachStage(t *testing.T) {
+	for cause, says := range map[error]string{context.DeadlineExceeded: "timed out", context.Canceled: "cancelled"} {
+		for at, doing := range stages {
+			r := newRig(t, sshtest.Options{})
+			r.SetFault(sshtest.Fault{At: at, Do: sshtest.Silence})
+			ctx, end := context.WithCancel(t.Context())
+			failed := make(chan error, 1)
+			go func() {
+				_, err := r.target.Dial(endingWith{ctx, cause})
+				failed <- err
+			}()
+
+			eventually.True(t, "the stage", func() bool { return r.hasConnected() && r.HasSilentConnection() })
+			end()
+			err := eventually.Receive(t, "the end of Dial", failed)
+			isFor(t, err, dial.Timeout, r.Address(), doing, says)
+			if !errors.Is(err, cause) {
+				t.Errorf("%v is not %v", err, cause)
+			}
+			r.nothingLeft()
+		}
 	}
 }
 

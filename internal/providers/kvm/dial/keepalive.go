@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+	"k8s.io/utils/clock"
 )
 
 // keepaliveEvery is both the interval between SSH keepalives and the timeout for the response. TCP
@@ -12,8 +13,8 @@ const keepaliveEvery = 15 * time.Second
 
 // keepalive sends periodic requests and closes the TCP connection if the host does not respond within
 // the interval, which unblocks pending reads. It returns when the connection has ended for any reason.
-func (c *conn) keepalive(client *ssh.Client, every time.Duration) {
-	tick := time.NewTicker(every)
+func (c *conn) keepalive(client *ssh.Client, clk clock.WithTickerAndDelayedExecution) {
+	tick := clk.NewTicker(keepaliveEvery)
 	defer tick.Stop()
 
 	for {
@@ -22,10 +23,10 @@ func (c *conn) keepalive(client *ssh.Client, every time.Duration) {
 			return
 		case <-c.stop:
 			return
-		case <-tick.C:
+		case <-tick.C():
 		}
 
-		bound := time.AfterFunc(every, func() { _ = c.tcp.Close() })
+		bound := clk.AfterFunc(keepaliveEvery, func() { _ = c.tcp.Close() })
 		// Any response shows that the host is alive, including the rejection that servers send for
 		// unknown requests.
 		_, _, err := client.SendRequest("keepalive@openssh.com", true, nil)

@@ -90,6 +90,12 @@ func (r *rig) dialer(ctx context.Context, network, address string) (net.Conn, er
 	return counted, nil
 }
 
+func (r *rig) hasConnected() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.dialed) > 0
+}
+
 // nothingLeft checks that the client's sockets are closed, and that its goroutines have ended or
 // are about to.
 func (r *rig) nothingLeft() {

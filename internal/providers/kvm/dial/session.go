@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/crypto/ssh"
+	"k8s.io/utils/clock"
 )
 
 // clientVersion is the SSH client identification, which appears in the host's log.
@@ -35,7 +36,7 @@ func (s *session) open() (net.Conn, error) {
 
 	s.admitted.Store(true)
 	client := ssh.NewClient(transport, channels, requests)
-	c := newConn(s.tcp, client, keepaliveEvery)
+	c := newConn(s.tcp, client, clock.RealClock{})
 	channel, err := client.Dial("unix", s.target.Socket)
 	if err != nil {
 		_ = c.Close()

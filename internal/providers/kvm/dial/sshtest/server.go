@@ -86,6 +86,12 @@ func (s *Server) CutAll() { s.each(func(w *wire) { _ = w.Close() }) }
 // SilenceAll makes every open connection stop responding, as if the host had lost power.
 func (s *Server) SilenceAll() { s.each((*wire).silence) }
 
+// HasSilentConnection reports whether an open connection has stopped responding.
+func (s *Server) HasSilentConnection() (found bool) {
+	s.each(func(w *wire) { found = found || w.silent() })
+	return found
+}
+
 func (s *Server) each(do func(*wire)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
