@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -26,7 +27,7 @@ func (f *fixture) reportUsage(t *testing.T, rows ...gatewayapi.Usage) {
 func (f *fixture) clientOf(t *testing.T, token string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{
-		BaseURL: "http://" + f.addr, Token: token,
+		BaseURL: "http://" + f.addr, Token: token, RequestTimeout: eventually.DefaultLimit,
 		HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 	})
 	if err != nil {
