@@ -133,6 +133,12 @@ curl -s --http1.1 -H "Cookie: $long" $url; done; curl -s -p -H "Cookie: $long" h
 			script: `curl -s --http1.1 -H 'Bad Name: value' https://shop.test/; true`, flags: "--max-lost 0",
 			code: lost, counts: "0 1 0", says: "1 connection that sent a request whose head was malformed",
 		},
+		"a head that is too large over HTTP/2": {
+			// curl sends no field of 64 KiB over HTTP/2, but each field also counts 32 bytes.
+			script: `curl -s -w '%{stderr}%{http_code} over HTTP/%{http_version}' $(seq -f -Hx%g:1 2000) https://shop.test/`,
+			flags:  "--mirror --max-lost 0",
+			code:   lost, counts: "0 1 0", says: "(?s)431 over HTTP/2.*head was malformed or too large",
+		},
 		"a password after a 407": {
 			script: "curl -s --proxy-anyauth https://shop.test/",
 			flags:  "--max-lost 0 --min-pages 1", counts: "1 0 0",
