@@ -26,13 +26,7 @@ func (r *rig) letWork(names ...string) {
 // wantProbes lets d pass, and checks the number of probes in that time.
 func (r *rig) wantProbes(d time.Duration, least, most int) {
 	r.t.Helper()
-	r.mu.Lock()
-	r.probes = nil
-	r.mu.Unlock()
-	r.pass(d)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if n := len(r.probes); n < least || n > most {
+	if n := r.probesWithin(d); n < least || n > most {
 		r.t.Errorf("%d probes in %s, want %d to %d", n, d, least, most)
 	}
 }
@@ -143,12 +137,7 @@ func TestDoubt_AProxyThatHasCarriedTrafficSinceIsProbedAgainUnlessItIsPaid(t *te
 			r.engine.Working(keyOf("a"))
 			r.wantProbes(time.Second, 0, 0)
 			r.engine.Doubt(keyOf("a"))
-			r.pass(2 * time.Second)
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			if len(r.probes) != probes {
-				t.Errorf("the second doubt has got %d probes, want %d", len(r.probes), probes)
-			}
+			r.wantProbes(2*time.Second, probes, probes)
 		})
 	}
 }

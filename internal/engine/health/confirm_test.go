@@ -13,7 +13,6 @@ func (r *rig) startWithWorkingProxy() {
 	r.letWork("a")
 	r.start()
 	r.pass(time.Minute)
-	r.wantProbes(0, 0, 0)
 }
 
 func TestConfirm_CountsOnlyAProbeThatBeganWithinTheGivenTime(t *testing.T) {
@@ -44,16 +43,15 @@ func TestConfirm_BoundsTheEarlyProbes(t *testing.T) {
 		underTest(t, nil, func(r *rig) {
 			r.startWithWorkingProxy()
 			r.letWork(c.working...)
+			probes := 0
 			for range 60 {
 				r.engine.Confirm(keyOf("a"), 0)
-				r.pass(time.Second)
+				probes += r.probesWithin(time.Second)
 			}
 
 			r.wantHealth("a", fleet.Healthy)
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			if len(r.probes) != c.probes {
-				t.Errorf("%s: got %d probes in a minute, want %d", name, len(r.probes), c.probes)
+			if probes != c.probes {
+				t.Errorf("%s: got %d probes in a minute, want %d", name, probes, c.probes)
 			}
 		})
 	}

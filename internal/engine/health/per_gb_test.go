@@ -29,12 +29,6 @@ func (r *rig) crawlSlowly(name string, d time.Duration) (pages, probes int) {
 	return pages, r.countProbes() - before
 }
 
-func (r *rig) countProbes() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.probes)
-}
-
 func TestPerGB_ALongListSendsAtMostTwoProbesForEachPage(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		const entries = 1000

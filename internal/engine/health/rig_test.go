@@ -33,8 +33,10 @@ type rig struct {
 	// auto, where set, answers each probe at once.
 	auto   func(Target) Result
 	probes []string
-	told   []string
-	series []string
+	// settled is the length of probes when the engine was last at rest, after start or pass.
+	settled int
+	told    []string
+	series  []string
 }
 
 type call struct {
@@ -72,7 +74,26 @@ func (r *rig) start() {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	r.cancel = cancel
 	go func() { r.ended <- r.engine.Start(ctx) }()
+	r.settle()
+}
+
+func (r *rig) settle() {
 	synctest.Wait()
+	r.settled = r.countProbes()
+}
+
+func (r *rig) countProbes() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.probes)
+}
+
+// probesWithin lets d pass, and returns how many probes have begun since the engine was last at
+// rest. That includes a probe that the test has just caused, whether or not it has begun already.
+func (r *rig) probesWithin(d time.Duration) int {
+	before := r.settled
+	r.pass(d)
+	return r.settled - before
 }
 
 func (r *rig) stop() {
@@ -90,7 +111,7 @@ func (r *rig) stop() {
 func (r *rig) pass(d time.Duration) {
 	for end := r.clock.Now().Add(d); r.clock.Now().Before(end); {
 		r.clock.Step(min(end.Sub(r.clock.Now()), 50*time.Millisecond))
-		synctest.Wait()
+		r.settle()
 	}
 }
 

@@ -17,18 +17,6 @@ func vendor(p *fleet.Proxy) {
 
 func always(r Result) func(Target) Result { return func(Target) Result { return r } }
 
-// probesWithin lets time pass, and returns how many probes have begun meanwhile.
-func (r *rig) probesWithin(d time.Duration) int {
-	count := func() int {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return len(r.probes)
-	}
-	before := count()
-	r.pass(d)
-	return count() - before
-}
-
 // withVendor starts an engine over one Healthy rotating Proxy, p0.
 func withVendor(t *testing.T, change func(*fleet.Proxy), f func(*rig)) {
 	t.Helper()
