@@ -262,9 +262,9 @@ type replica struct {
 // shorter than the program's default, because their other connections must meet it on a busy machine.
 const dialTimeoutToAwait = 15 * time.Second
 
-// patientCalls carries the calls of a gateway whose clock is stopped, and ignores their deadlines.
-// Those are in real time, so a call can miss one on a busy machine. The gateway would then wait for
-// ever for the end of the pause before its next call.
+// patientCalls carries the calls of a gateway, and ignores their deadlines. Those are in real time,
+// so a call can miss one on a busy machine. A turn that the operator has granted would then be lost,
+// and a gateway whose clock is stopped would wait for ever before its next call.
 type patientCalls struct{ http.RoundTripper }
 
 func (p patientCalls) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -293,7 +293,7 @@ func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 		c(&o)
 	}
 	_, o.IgnoreSpeed = o.Clock.(patientClock)
-	if _, isStopped := o.Clock.(interface{ Step(time.Duration) }); isStopped {
+	if o.Network.Operator == nil {
 		calls := &http.Transport{}
 		r.Cleanup(calls.CloseIdleConnections)
 		o.Network.Operator = patientCalls{calls}
