@@ -10,6 +10,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // startWithSlowResponses returns a gateway with four exits. Its clock moves only for the visits
@@ -56,9 +57,12 @@ func TestSlowExits_TheHeavyPagesOfOneUserMakeNoExitSlow(t *testing.T) {
 			exit := user.do(http.MethodPost, "/login", nil).body
 			reports := sharesOf(10, func(n int) got { return user.get(fmt.Sprint("/report/", n)) })
 			g.want("the reports through the user's exit", fmt.Sprint(reports[exit]), "10")
-			if shares := sharesOf(40, func(n int) got { return guest.get(numbered(20 + n)) }); shares[exit] < 6 {
-				t.Errorf("the user's exit is %s, and the shares are %v", exit, shares)
-			}
+
+			// The exit is busy for as long as the gateway looks for a control page through it. A slow
+			// exit would never get its share, because the clock stands still.
+			last := 20
+			next := func(int) got { last++; return guest.get(numbered(last)) }
+			eventually.True(t, "the user's exit gets a quarter of the pages", func() bool { return sharesOf(40, next)[exit] == 10 })
 		})
 	}
 }
