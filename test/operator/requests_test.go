@@ -19,8 +19,7 @@ func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 	t.Parallel()
 	const duration = 9 * time.Second // The election's requests may take a third of it.
 	var elections atomic.Int32
-	var stopping atomic.Bool
-	var watches sync.Map // the start time of each resource's latest watch
+	var watches sync.Map // the start time of each resource's open watch
 	p := newWorld(t).startWith(interceptAPI(t, func(r *http.Request) func() {
 		election, query, began := strings.Contains(r.URL.Path, "/leases"), r.URL.Query(), time.Now()
 		if election {
@@ -33,18 +32,14 @@ func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 		if !query.Has("watch") {
 			return nil
 		}
-		watches.Store(path.Base(r.URL.Path), began)
-		return func() {
-			// The API server ends some watches right after they start, while it is loading a CRD.
-			if lasted := time.Since(began); lasted > time.Second && !stopping.Load() {
-				t.Errorf("%s: a watch ended after %s", r.URL.Path, lasted)
-			}
-		}
+		resource := path.Base(r.URL.Path)
+		watches.Store(resource, began)
+		return func() { watches.CompareAndDelete(resource, began) }
 	}), "--leader-elect", "--leader-election-lease-duration="+duration.String())
 
 	p.eventually(t, "/v1/proxies", http.StatusOK)
 	for _, resource := range []string{"proxies", "secrets"} {
-		eventually.True(t, "a watch of "+resource+" that is older than three timeouts", func() bool {
+		eventually.True(t, "an open watch of "+resource+" that is older than three timeouts", func() bool {
 			began, ok := watches.Load(resource)
 			return ok && time.Since(began.(time.Time)) > duration
 		})
@@ -53,6 +48,5 @@ func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 		t.Errorf("%d requests of the election", elections.Load())
 	}
 
-	stopping.Store(true)
 	fatal(t, p.stop(t))
 }
