@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -59,9 +60,14 @@ func TestForms_PlainRequestsGetAllPagesThroughProxiesThatSpeakOnlyCONNECT(t *tes
 
 			pages := 0
 			for n := range 60 {
-				if text(g.send("GET "+plainShop+numbered(n), g.credentials(parameters)).Response) == numbered(n) {
+				c := g.send("GET "+plainShop+numbered(n), g.credentials(parameters))
+				if text(c.Response) == numbered(n) {
 					pages++
 				}
+				// A tunnel becomes idle just after the response, and before the gateway closes this connection.
+				w.must(c.Conn.(*net.TCPConn).CloseWrite())
+				_, err := io.Copy(io.Discard, c.in)
+				w.must(err)
 			}
 			w.want("pages, and requests at the site", fmt.Sprint(pages, len(w.seen())), "60 60")
 			for _, p := range picky {
