@@ -28,8 +28,8 @@ var stages = map[sshtest.Point]string{
 // endingWith is a context whose error is cause once it has ended, so that a test can choose the
 // moment at which a deadline passes.
 type endingWith struct {
-	context.Context //nolint:containedctx // it is a context itself
-	cause           error
+	context.Context
+	cause error
 }
 
 func (c endingWith) Err() error {
