@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -73,6 +74,8 @@ func newClient(t *testing.T, cfg *rest.Config) client.Client {
 	scheme := runtime.NewScheme()
 	must(t, clientgoscheme.AddToScheme(scheme))
 	must(t, v1alpha1.AddToScheme(scheme))
+	cfg = rest.CopyConfig(cfg)
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return eventually.PatientTransport{Next: next} })
 	c, err := client.New(cfg, client.Options{Scheme: scheme})
 	must(t, err)
 	return c

@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -262,24 +261,15 @@ type replica struct {
 // shorter than the program's default, because their other connections must meet it on a busy machine.
 const dialTimeoutToAwait = 15 * time.Second
 
-// patientCalls carries the calls of a gateway, and ignores their deadlines. Those are in real time,
-// so a call can miss one on a busy machine. A turn that the operator has granted would then be lost,
-// and a gateway whose clock is stopped would wait for ever before its next call.
+// patientCalls carries the calls of a gateway, and ignores their deadlines. Even on the real clock, a
+// missed deadline would lose a turn that the operator has granted.
 type patientCalls struct{ http.RoundTripper }
 
 func (p patientCalls) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.URL.Path == "/healthz" { // Only its deadline ends a ping to an operator that hangs.
 		return p.RoundTripper.RoundTrip(req)
 	}
-
-	call := req.Context()
-	patient, cancel := context.WithCancelCause(context.WithoutCancel(call))
-	context.AfterFunc(call, func() {
-		if !errors.Is(call.Err(), context.DeadlineExceeded) {
-			cancel(context.Cause(call))
-		}
-	})
-	return p.RoundTripper.RoundTrip(req.WithContext(patient))
+	return eventually.PatientTransport{Next: p.RoundTripper}.RoundTrip(req)
 }
 
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
