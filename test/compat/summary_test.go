@@ -140,7 +140,7 @@ func TestSummary_OfEveryReleaseIsRecognized(t *testing.T) {
 // The script of a scheduled crawl reads the new summary in the same way as the old one.
 func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
 	tier.Standard(t)
-	const newest = release("testdata/stored/dccc6e0e")
+	const newest = release("testdata/stored/8d4ffbc6")
 	file, began := newest.copyOf(t, "summary.json"), time.Now()
 	code := runCrawl(t, file)
 	want, got := decode[object](t, newest.file("summary.json")), decode[object](t, file)
