@@ -166,7 +166,20 @@ func (r *route) pass(ctx context.Context) (*message.Response, *message.Failure) 
 	if failed == nil && req.Classification.Result == site.OK {
 		history.Got(r.client.Principal, req.Request, resp.Status, r.g.o.Clock.Now())
 	}
+	if failed == nil {
+		dropAlternativeServices(&resp.Head)
+	}
 	return resp, failed
+}
+
+// dropAlternativeServices removes a site's offers of HTTP/3 and of other ports (RFC 7838). A client
+// that accepts one can bypass the gateway, as Firefox does with the datagrams of HTTP/3.
+func dropAlternativeServices(h *message.Head) {
+	isOffer := func(f message.Field) bool { return f.Is("Alt-Svc") }
+	if slices.ContainsFunc(h.Fields, isOffer) {
+		// An earlier stage may still hold the fields.
+		h.Fields = slices.DeleteFunc(slices.Clone(h.Fields), isOffer)
+	}
 }
 
 func (r *route) memoryCost() int {
