@@ -36,6 +36,7 @@ require (
 	github.com/hetznercloud/hcloud-go/v2 v2.54.0
 	github.com/kdomanski/iso9660 v0.4.0
 	github.com/klauspost/compress v1.21.1
+	github.com/pavlo-v-chernykh/keystore-go/v4 v4.6.1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.75.0

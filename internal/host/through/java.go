@@ -1,19 +1,13 @@
 package through
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"net/netip"
-	"path/filepath"
-	"strconv"
 	"strings"
-
-	"software.sslmate.com/src/go-pkcs12"
 )
 
-// trustStoreName is the name of each file of WriteTrustStore.
-const trustStoreName = "epx-trust.p12"
+// jvmSpace has the characters that separate the options in JAVA_TOOL_OPTIONS.
+const jvmSpace = " \t\r\n\v\f"
 
 // Java describes how a JVM is to use the gateway.
 type Java struct {
@@ -21,14 +15,14 @@ type Java struct {
 	Proxy netip.AddrPort
 	// NoProxy is the value of NO_PROXY.
 	NoProxy string
-	// TrustStore is a file of WriteTrustStore, or empty to leave the JVM's trust as it is.
+	// TrustStore is a file of JavaTrust.Write, or empty to leave the JVM's trust as it is.
 	TrustStore string
 	// Inherited is the inherited value of JAVA_TOOL_OPTIONS.
 	Inherited string
 }
 
-// Variables returns JAVA_TOOL_OPTIONS, with a notice if it overrides an inherited trust store.
-func (j Java) Variables() (variables map[string]string, notices []string) {
+// Variables returns JAVA_TOOL_OPTIONS.
+func (j Java) Variables() map[string]string {
 	options := j.Inherited
 	set := func(name string, value any) {
 		options += " " + quoteForJVM(fmt.Sprintf("-D%s=%v", name, value))
@@ -44,22 +38,40 @@ func (j Java) Variables() (variables map[string]string, notices []string) {
 	if j.TrustStore != "" {
 		set("javax.net.ssl.trustStore", j.TrustStore)
 		set("javax.net.ssl.trustStoreType", "PKCS12")
-		isOuterRuns := strings.Contains(j.Inherited, trustStoreName)
-		if strings.Contains(j.Inherited, "-Djavax.net.ssl.trustStore=") && !isOuterRuns {
-			notices = append(notices,
-				"replacing the trust store in JAVA_TOOL_OPTIONS; to keep its certificates, name them in SSL_CERT_FILE")
-		}
 	}
-	return map[string]string{"JAVA_TOOL_OPTIONS": strings.TrimSpace(options)}, notices
+	return map[string]string{"JAVA_TOOL_OPTIONS": strings.TrimSpace(options)}
 }
 
 // quoteForJVM protects white space and quotes. The JVM has no escape character, but joins quoted
 // parts that touch.
 func quoteForJVM(option string) string {
-	if !strings.ContainsAny(option, " \t\r\n\v\f'\"") {
+	if !strings.ContainsAny(option, jvmSpace+`'"`) {
 		return option
 	}
 	return `"` + strings.ReplaceAll(option, `"`, `"'"'"`) + `"`
+}
+
+// jvmProperty returns the value that options, in the syntax of JAVA_TOOL_OPTIONS, give to a system
+// property. The last one counts.
+func jvmProperty(options, name string) (value string) {
+	var option []byte
+	var quote byte
+	for _, c := range []byte(options + " ") {
+		switch {
+		case quote != 0 && c == quote:
+			quote = 0
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case quote == 0 && strings.IndexByte(jvmSpace, c) >= 0:
+			if v, found := strings.CutPrefix(string(option), "-D"+name+"="); found {
+				value = v
+			}
+			option = option[:0]
+		default:
+			option = append(option, c)
+		}
+	}
+	return value
 }
 
 // nonProxyHosts translates NO_PROXY into Java's patterns. It leaves out ranges and entries with a
@@ -79,24 +91,4 @@ func nonProxyHosts(noProxy string) string {
 		}
 	}
 	return strings.Join(patterns, "|")
-}
-
-// WriteTrustStore converts a PEM bundle into a trust store without a password, in the same directory.
-func WriteTrustStore(bundle string) (path string, err error) {
-	var entries []pkcs12.TrustStoreEntry
-	for block, rest := pem.Decode(readTrust(bundle)); block != nil; block, rest = pem.Decode(rest) {
-		// Java rejects the whole store if one certificate is malformed, and keeps only one of those
-		// that share a name.
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			entries = append(entries, pkcs12.TrustStoreEntry{Cert: c, FriendlyName: strconv.Itoa(len(entries))})
-		}
-	}
-
-	store, err := pkcs12.Passwordless.EncodeTrustStoreEntries(entries, "")
-	if err != nil {
-		return "", err
-	}
-
-	path = filepath.Join(filepath.Dir(bundle), trustStoreName)
-	return path, writeFile(path, store, readable)
 }

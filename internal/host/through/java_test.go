@@ -16,15 +16,12 @@ func TestJava_TheJVMReadsTheOptionsAsMeant(t *testing.T) {
 	}
 
 	const store = `/a home/it's "here".p12`
-	variables, notices := Java{
+	variables := Java{
 		Proxy:      netip.MustParseAddrPort("127.0.0.1:8118"),
 		NoProxy:    ".corp.example,10.0.0.0/8,127.0.0.1:8090,192.0.2.1,::1,a|*",
 		TrustStore: store,
 		Inherited:  "-Dkept=yes -Dhttps.proxyPort=1 -Djavax.net.ssl.trustStore=old",
 	}.Variables()
-	if len(notices) != 1 {
-		t.Errorf("the notices are %q, want one about the inherited trust store", notices)
-	}
 
 	java := exec.CommandContext(t.Context(), "java", "-XshowSettings:properties", "-version")
 	java.Env = []string{"JAVA_TOOL_OPTIONS=" + variables["JAVA_TOOL_OPTIONS"]}

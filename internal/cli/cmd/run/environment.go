@@ -89,12 +89,14 @@ func (l launch) setChromiumArgs() error {
 // set first. proxy is invalid if Java is to connect by itself.
 func (l launch) setJavaOptions(proxy netip.AddrPort) (err error) {
 	java := through.Java{Proxy: proxy, NoProxy: os.Getenv("NO_PROXY"), Inherited: os.Getenv("JAVA_TOOL_OPTIONS")}
+	var notices []string
 	if l.route.Inspected() {
-		if java.TrustStore, err = through.WriteTrustStore(os.Getenv("SSL_CERT_FILE")); err != nil {
+		trust := through.JavaTrust{Bundle: os.Getenv("SSL_CERT_FILE"), Program: l.command[0], Getenv: os.Getenv}
+		if java.TrustStore, notices, err = trust.Write(); err != nil {
 			return fmt.Errorf("storing Java's trust store: %w", err)
 		}
 	}
-	return l.export(java.Variables())
+	return l.export(java.Variables(), notices)
 }
 
 // setTrustVariables makes the command trust the CA, until remove is called. That is never nil.
