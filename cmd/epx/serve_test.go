@@ -243,7 +243,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	u.expect(0, "127.0.0.1", "run", "--proxies", byName, "--probe-url="+site, allowLoopback, "--", "curl", "-fsS", site)
 	u.expect(0, "ended without using the gateway", append(run, "--", "true")...)
 	r = u.run("", "run", "--proxies=env", "--probe-url="+site, "--", "curl", "-s", site)
-	r.reads(t, 0, "epx: no request has reached a proxy", "destination_prohibited, such as one for 127.0.0.2; a local")
+	r.reads(t, 0, "epx: no request has reached a proxy", "destination_prohibited, such as one for 127.0.0.2; your own service")
 	u.expect(2, "did you mean 127.0.0.2/32", append(run, "--allow-destinations=127.0.0.2", "--", "true")...)
 	u.expect(2, "the command to run is missing", run...)
 	u.expect(2, "--proxies can be given only once", append(run, "--proxies=other.txt", "--", "true")...)

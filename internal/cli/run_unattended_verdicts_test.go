@@ -176,10 +176,6 @@ curl -s --http1.1 -H "Cookie: $long" $url; done; curl -s -p -H "Cookie: $long" h
 			script: "curl -sI https://shop.test/a; curl -s https://shop.test/a; curl -sI https://shop.test/b",
 			flags:  "--min-pages 2", counts: "2 0 0",
 		},
-		"a name without a dot": {
-			script: "curl -s http://splash:8050/", counts: "0 0 0",
-			says: "for splash, a name without a dot.*NO_PROXY",
-		},
 		"a GET after a failed HEAD": {
 			script: "curl -sI https://links.test/a; curl -s https://links.test/a",
 			flags:  "--max-lost 0", counts: "1 0 0",

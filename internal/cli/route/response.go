@@ -13,7 +13,7 @@ import (
 
 // gatewayAdvice is what to do about the gateway's own responses.
 var gatewayAdvice = map[string]string{
-	"destination_prohibited":    "the gateway rejects local and private addresses that its --allow-destinations does not list (for epx up, use --gateway-arg=--allow-destinations=CIDR)",
+	"destination_prohibited":    "the gateway rejects local and private hosts that its --allow-destinations does not cover (for epx up, use --gateway-arg=--allow-destinations=CIDR)",
 	"no_match":                  "every matching proxy is at its lease limit or in cooldown",
 	"upstream_refused":          "the proxy rejected its credentials or this destination, or is over its quota",
 	"upstream_failed":           "the gateway cannot connect to the proxy, although the operator could",

@@ -155,8 +155,8 @@ const (
 // CodeSiteUnreachable is the error code of a try whose proxy cannot reach the site.
 const CodeSiteUnreachable = "destination_unavailable"
 
-// CodeDestinationProhibited is the error code for a local or private address that the gateway does
-// not allow.
+// CodeDestinationProhibited is the error code for a local or private address or name that the
+// gateway does not allow.
 const CodeDestinationProhibited = "destination_prohibited"
 
 // IsRefusal reports whether code is the error code of a request that a Site or a token does not

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -56,19 +57,36 @@ func (p DestinationPolicy) Internal(addr netip.Addr) bool {
 	return purpose != "for documentation" && purpose != "for benchmarks" && p.Check(addr) != nil
 }
 
+// AllowsPrivateNetwork reports whether Allow covers any address of a private network. Loopback is
+// not such a network.
+func (p DestinationPolicy) AllowsPrivateNetwork() bool {
+	for _, r := range specialRanges {
+		overlaps := func(allowed netip.Prefix) bool { return unmapPrefix(allowed).Overlaps(r.prefix) }
+		if (r.purpose == privateNetwork || r.purpose == carrierNetwork) && slices.ContainsFunc(p.Allow, overlaps) {
+			return true
+		}
+	}
+	return false
+}
+
 // containsAddr reports whether one of the prefixes contains addr. It treats IPv4-mapped addresses
 // and prefixes as IPv4.
 func containsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
 	addr = addr.Unmap().WithZone("")
 	for _, p := range prefixes {
-		if a := p.Addr(); a.Is4In6() && p.Bits() >= 96 {
-			p = netip.PrefixFrom(a.Unmap(), p.Bits()-96)
-		}
-		if p.Contains(addr) {
+		if unmapPrefix(p).Contains(addr) {
 			return true
 		}
 	}
 	return false
+}
+
+// unmapPrefix turns an IPv4-mapped prefix into an IPv4 prefix, and returns any other unchanged.
+func unmapPrefix(p netip.Prefix) netip.Prefix {
+	if a := p.Addr(); a.Is4In6() && p.Bits() >= 96 {
+		return netip.PrefixFrom(a.Unmap(), p.Bits()-96)
+	}
+	return p
 }
 
 // embeddedIPv4 returns the IPv4 address that a NAT64 translator or a 6to4 relay would extract from

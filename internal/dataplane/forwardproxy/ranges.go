@@ -2,7 +2,12 @@ package forwardproxy
 
 import "net/netip"
 
-const metadataService = "a metadata service"
+// These are the purposes of special ranges that the code tells apart.
+const (
+	metadataService = "a metadata service"
+	privateNetwork  = "private"
+	carrierNetwork  = "carrier-grade NAT"
+)
 
 // These variables never change. They are not constants only because a prefix cannot be a constant.
 var (
@@ -25,15 +30,15 @@ var (
 		of("fd20:ce::254/128", metadataService),
 
 		of("0.0.0.0/8", "unspecified"),
-		of("10.0.0.0/8", "private"),
-		of("100.64.0.0/10", "carrier-grade NAT"),
+		of("10.0.0.0/8", privateNetwork),
+		of("100.64.0.0/10", carrierNetwork),
 		of("127.0.0.0/8", "loopback"),
 		of("169.254.0.0/16", "link-local"),
-		of("172.16.0.0/12", "private"),
+		of("172.16.0.0/12", privateNetwork),
 		of("192.0.0.0/24", "for protocol assignments"),
 		of("192.0.2.0/24", "for documentation"),
 		of("192.88.99.0/24", "a 6to4 relay"),
-		of("192.168.0.0/16", "private"),
+		of("192.168.0.0/16", privateNetwork),
 		of("198.18.0.0/15", "for benchmarks"),
 		of("198.51.100.0/24", "for documentation"),
 		of("203.0.113.0/24", "for documentation"),
@@ -49,7 +54,7 @@ var (
 		of("2001:db8::/32", "for documentation"),
 		of("3fff::/20", "for documentation"),
 		of("5f00::/16", "for segment routing"),
-		of("fc00::/7", "private"),
+		of("fc00::/7", privateNetwork),
 		of("fe80::/10", "link-local"),
 		of("fec0::/10", "site-local"),
 		of("ff00::/8", "multicast"),
@@ -65,9 +70,9 @@ func of(prefix, purpose string) specialRange {
 	return specialRange{netip.MustParsePrefix(prefix), purpose}
 }
 
-// IsMetadataService reports whether host is an address at which a cloud gives its machines their
-// credentials.
+// IsMetadataService reports whether host is an address or a canonical name at which a cloud gives
+// its machines their credentials.
 func IsMetadataService(host string) bool {
 	addr, err := netip.ParseAddr(host)
-	return err == nil && special(addr.Unmap()) == metadataService
+	return host == "metadata.google.internal" || err == nil && special(addr.Unmap()) == metadataService
 }

@@ -318,6 +318,7 @@ func New(o Options) *Gateway {
 	}, g.pages)
 	g.filters = filter.New(filter.Options{
 		Internal:          o.Destinations.Internal,
+		AllowPrivateNames: o.Destinations.AllowsPrivateNetwork(),
 		IsMetadataService: forwardproxy.IsMetadataService,
 		HostsOf:           g.exits.HostsOf,
 		Sites:             &g.sites,

@@ -63,7 +63,13 @@ func InvalidParameter(key, problem string) *message.Failure {
 
 // Prohibited is the response to a request for an internal destination that is not allowed.
 var Prohibited = of(http.StatusForbidden, gatewayapi.CodeDestinationProhibited,
-	"the destination is a local or private address that --allow-destinations does not allow")
+	"add the destination to NO_PROXY if it is your own service, because it is a local or private address; "+
+		"to crawl it through the proxies, list its range in --allow-destinations")
+
+// NameProhibited takes the place of Prohibited for a name that cannot be public.
+var NameProhibited = of(http.StatusForbidden, gatewayapi.CodeDestinationProhibited,
+	"add the destination to NO_PROXY if it is your own service, because its name cannot be public; "+
+		"to crawl it through the proxies, list its private range in --allow-destinations")
 
 // MetadataProhibited takes the place of Prohibited for a cloud's metadata service.
 var MetadataProhibited = of(http.StatusForbidden, gatewayapi.CodeDestinationProhibited,

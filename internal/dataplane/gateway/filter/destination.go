@@ -12,16 +12,42 @@ import (
 // publicDestination returns a filter that rejects a host which can be recognized as local or
 // private without a DNS lookup. For other names, the upstream proxy checks the addresses to which
 // they resolve.
-func publicDestination(internal func(netip.Addr) bool, isMetadataService func(string) bool) Filter {
+func publicDestination(o Options) Filter {
 	return func(req *pipeline.Request) *message.Failure {
-		switch host := message.CanonicalHost(req.Host); {
-		case !isInternal(host, internal):
+		host := message.CanonicalHost(req.Host)
+		var rejected *message.Failure
+		switch {
+		case isInternal(host, o.Internal):
+			rejected = failure.Prohibited
+		case !o.AllowPrivateNames && isPrivateName(host):
+			rejected = failure.NameProhibited
+		default:
 			return nil
-		case isMetadataService(host):
+		}
+
+		if o.IsMetadataService(host) {
 			return failure.MetadataProhibited
 		}
-		return failure.Prohibited
+		return rejected
 	}
+}
+
+// isPrivateName reports whether a canonical host is a name that only a private network resolves.
+// The domains are listed, because a list of the public ones would reject those that are delegated
+// later. Test sites use .test and .example, so those count as public.
+func isPrivateName(host string) bool {
+	dot := strings.LastIndexByte(host, '.')
+	switch host[dot+1:] {
+	case "local", "internal", "intranet", "private", "corp", "home", "lan": // RFC 6762, appendix G
+		return true
+	case "localdomain", "svc": // The second ends the short name of a Kubernetes Service.
+		return true
+	case "arpa": // RFC 8375
+		return strings.HasSuffix("."+host, ".home.arpa") || dot < 0
+	case "localhost": // It is judged as the loopback address.
+		return false
+	}
+	return dot < 0 && !strings.Contains(host, ":")
 }
 
 func isInternal(host string, internal func(netip.Addr) bool) bool {

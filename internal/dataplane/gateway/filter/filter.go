@@ -20,7 +20,9 @@ type Filter func(*pipeline.Request) *message.Failure
 type Options struct {
 	// Internal reports whether an address is local or private, and forbidden to clients.
 	Internal func(netip.Addr) bool
-	// IsMetadataService reports whether such a host is a cloud's metadata service.
+	// AllowPrivateNames lets clients ask for names that cannot be public.
+	AllowPrivateNames bool
+	// IsMetadataService reports whether a rejected host is a cloud's metadata service.
 	IsMetadataService func(host string) bool
 	// HostsOf returns the hosts that a client may reach.
 	HostsOf func(*exits.Client) *hostlist.List
@@ -39,7 +41,7 @@ type Stage struct {
 func New(o Options, next pipeline.Stage) *Stage {
 	return &Stage{next: next, filters: []Filter{
 		AllowedHosts(o.HostsOf),
-		publicDestination(o.Internal, o.IsMetadataService),
+		publicDestination(o),
 		refusedBySite(o.Sites, o.NamespacesOf),
 	}}
 }

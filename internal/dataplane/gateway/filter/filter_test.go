@@ -43,6 +43,7 @@ func (r rules) apply(t *testing.T, req *pipeline.Request) *message.Failure {
 	passed := false
 	stage := filter.New(filter.Options{
 		Internal:          r.destinations.Internal,
+		AllowPrivateNames: r.destinations.AllowsPrivateNetwork(),
 		IsMetadataService: forwardproxy.IsMetadataService,
 		HostsOf:           func(*exits.Client) *hostlist.List { return r.hosts },
 		Sites:             sites,
@@ -100,9 +101,29 @@ func TestStage_RejectsInternalDestinationsInEveryNotation(t *testing.T) {
 			want:  failure.Prohibited,
 		},
 		"metadata services": {
-			hosts: []string{"169.254.169.254", "169.254.170.2", "fd00:ec2::254"}, want: failure.MetadataProhibited,
+			hosts: []string{"169.254.169.254", "169.254.170.2", "fd00:ec2::254", "Metadata.Google.Internal."},
+			want:  failure.MetadataProhibited,
 		},
-		"other addresses pass": {hosts: []string{"203.0.113.7", "2001:db8::1"}},
+		"private names": {
+			hosts: []string{
+				"splash", "SPLASH.", "search.default.svc.cluster.local", "search.default.svc", "db.Internal.",
+				"printer.LOCAL", "nas.home.arpa", "nas.lan", "localhost.localdomain",
+			},
+			want: failure.NameProhibited,
+		},
+		"a private name with further dots": {hosts: []string{"db.internal.."}, want: failure.Prohibited},
+		"public names that resemble private ones pass": {
+			hosts: []string{"shop.example", "local.shop.test", "db.internal.shop.test", "x.notlocal", "myhome.arpa"},
+		},
+		"loopback opens no private name": {hosts: []string{"splash"}, allow: "127.0.0.0/8", want: failure.NameProhibited},
+		"a public network opens no private name": {
+			hosts: []string{"splash"}, allow: "203.0.113.0/24", want: failure.NameProhibited,
+		},
+		"a private address opens private names":      {hosts: []string{"splash", "db.internal"}, allow: "10.9.0.5/32"},
+		"a mapped network opens private names":       {hosts: []string{"splash"}, allow: "::ffff:100.64.0.0/112"},
+		"a private IPv6 network opens private names": {hosts: []string{"splash"}, allow: "fd00::/8"},
+		"all addresses open private names":           {hosts: []string{"splash"}, allow: "0.0.0.0/0"},
+		"other addresses pass":                       {hosts: []string{"203.0.113.7", "2001:db8::1"}},
 		"names that resemble them pass": {
 			hosts: []string{"1.shop.test", "x.cafe", "localhost.shop.test", "10.0.0.1.shop.test"},
 		},

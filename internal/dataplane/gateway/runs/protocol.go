@@ -68,8 +68,11 @@ type State struct {
 	LeftQueue int64 `json:"leftQueue,omitzero"`
 	// LeftAfter is how old the last request that LeftQueue counts was when its client timed out.
 	LeftAfter gatewayapi.Millis `json:"leftAfter,omitzero"`
-	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name
-	// usually belongs to the local network.
+	// PrivateHost is the first local or private host that the gateway has refused, or empty. It is
+	// never a metadata service.
+	PrivateHost string `json:"privateHost,omitzero"`
+	// BareHost is the first host without a dot that the gateway has not refused as private, or
+	// empty. Such a name usually belongs to the local network.
 	BareHost string `json:"bareHost,omitzero"`
 	// MetadataService is the last address of a cloud's metadata service that the gateway has
 	// refused, or empty.

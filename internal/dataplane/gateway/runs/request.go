@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -62,14 +63,24 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if r.state.BareHost == "" && isBare(host) {
-		r.state.BareHost = req.outcome.Host
-	}
 	r.open.begin(&req.outcome, &req.overlap)
 	if req.outcome.Role != losses.Subresource {
 		req.enterLocked(waiting)
 	}
 	return req
+}
+
+// noteHost records a host that may belong in NO_PROXY, once a request for it has ended.
+func (s *State) noteHost(host string, e gatewayapi.Ending) {
+	isProhibited := e.Error == gatewayapi.CodeDestinationProhibited
+	switch {
+	case isProhibited && forwardproxy.IsMetadataService(host):
+		s.MetadataService = host
+	case isProhibited:
+		s.PrivateHost = cmp.Or(s.PrivateHost, host)
+	case isBare(host):
+		s.BareHost = cmp.Or(s.BareHost, host)
+	}
 }
 
 // isBare reports whether host is a name without a dot. It leaves localhost out, because NO_PROXY
@@ -227,9 +238,7 @@ func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
 	run.mu.Lock()
 	defer run.mu.Unlock()
 
-	if e.Error == gatewayapi.CodeDestinationProhibited && forwardproxy.IsMetadataService(r.outcome.Host) {
-		run.state.MetadataService = r.outcome.Host
-	}
+	run.state.noteHost(r.outcome.Host, e)
 	addRequest(&run.state.Usage, e, r.isCached)
 	run.state.Usage.Results.Add(tries)
 	run.open.end(&r.outcome, &r.overlap)

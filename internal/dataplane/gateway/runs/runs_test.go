@@ -95,7 +95,7 @@ func TestRun_OnlyWhatCanBeAPageWaitsOrReceives(t *testing.T) {
 func TestRun_NamesTheFirstHostOfALocalNetwork(t *testing.T) {
 	run := New(losses.NewLedger())
 	for _, host := range []string{"shop.test", "localhost", "2001:db8::1", "splash", "redis"} {
-		run.Begin(get("/"), host)
+		run.Begin(get("/"), host).End(gatewayapi.Ending{}, gatewayapi.Results{})
 	}
 	if got := run.State().BareHost; got != "splash" {
 		t.Errorf("the host is %q", got)

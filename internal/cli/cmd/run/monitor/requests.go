@@ -9,7 +9,7 @@ import (
 const fewestTimeouts = 3
 
 // requestAdvice names each mistake that the requests of a run show, once.
-type requestAdvice struct{ namedTimeout, namedHost, namedMetadata bool }
+type requestAdvice struct{ namedTimeout, namedPrivate, namedHost, namedMetadata bool }
 
 func (a *requestAdvice) poll(o *Options) {
 	state := o.State()
@@ -18,6 +18,12 @@ func (a *requestAdvice) poll(o *Options) {
 		a.namedTimeout = true
 		o.Say(fmt.Sprintf("the client gives up requests after about %s, while they are still queued in the gateway; "+
 			"raise its timeout to 180 seconds (in Colly with SetRequestTimeout), or to ten seconds above a shorter --wait", state.LeftAfter.Duration().Round(time.Second)))
+	}
+
+	if !a.namedPrivate && state.PrivateHost != "" {
+		a.namedPrivate = true
+		o.Say(fmt.Sprintf("add %s to NO_PROXY if it is your own service; the gateway has refused it, because it is local or private; "+
+			"to crawl it through the proxies, list its range in --allow-destinations", state.PrivateHost))
 	}
 
 	if !a.namedHost && state.BareHost != "" {

@@ -121,7 +121,7 @@ func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 func failureAdvice(r *client.RecentRequest, proxies []client.ProxyFinding) string {
 	switch {
 	case r.Error == gatewayapi.CodeDestinationProhibited && !forwardproxy.IsMetadataService(r.Host):
-		return "; a local or private address needs --allow-destinations"
+		return "; your own service belongs in NO_PROXY, and a private site needs --allow-destinations"
 	case r.Error == gatewayapi.CodeClientLeft && leftDuringHold(r):
 		return "; inspection holds a slow page back for about 8 seconds, unless its Site has streaming"
 	case r.Error == "tls_certificate_error" && !endedAtForger(r, proxies):
