@@ -31,6 +31,7 @@ var (
 
 		of("0.0.0.0/8", "unspecified"),
 		of("10.0.0.0/8", privateNetwork),
+		of("34.118.224.0/20", privateNetwork), // GKE's default for Services, which Google does not route
 		of("100.64.0.0/10", carrierNetwork),
 		of("127.0.0.0/8", "loopback"),
 		of("169.254.0.0/16", "link-local"),
