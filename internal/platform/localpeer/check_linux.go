@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/prometheus/procfs"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/proctree"
 )
 
 // Check returns nil if the client of an accepted TCP connection belongs to this process's user, to
@@ -41,7 +43,11 @@ func addressOf(a net.Addr) netip.AddrPort {
 // user's process are hidden without CAP_SYS_PTRACE, as after sudo -u or in a container. It then
 // suffices that the descendant runs as the socket's user.
 func heldByDescendant(s socket) bool {
-	return slices.ContainsFunc(descendants(), func(p procfs.Proc) bool {
+	return slices.ContainsFunc(proctree.ReadAll().Below(os.Getpid()), func(descendant proctree.Process) bool {
+		p, err := procfs.NewProc(descendant.PID)
+		if err != nil {
+			return false
+		}
 		if status, err := p.NewStatus(); err != nil || !slices.Contains(status.UIDs[:], s.uid) {
 			return false
 		}
@@ -52,21 +58,4 @@ func heldByDescendant(s socket) bool {
 		files, _ := p.FileDescriptorTargets() // The process may have ended.
 		return slices.Contains(files, fmt.Sprintf("socket:[%d]", s.inode))
 	})
-}
-
-func descendants() []procfs.Proc {
-	all, _ := procfs.AllProcs() // Without /proc, no descendant is known.
-	children := map[int][]procfs.Proc{}
-	for _, p := range all {
-		if stat, err := p.Stat(); err == nil {
-			children[stat.PPID] = append(children[stat.PPID], p)
-		}
-	}
-
-	found := children[os.Getpid()]
-	delete(children, os.Getpid()) // A process ID that was reused meanwhile must not make a cycle.
-	for i := 0; i < len(found); i++ {
-		found = append(found, children[found[i].PID]...)
-	}
-	return found
 }
