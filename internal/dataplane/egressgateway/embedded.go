@@ -48,6 +48,8 @@ type Hooks struct {
 	Applied func(*gatewayapi.Update)
 	// ReportRequests asks for a report to the operator at once, as in gateway.Options.
 	ReportRequests <-chan chan struct{}
+	// OwnPort is a second listener, at which the client needs no password.
+	OwnPort forwardproxy.VouchingListener
 }
 
 // Run runs the gateway until ctx ends, and returns after the gateway has sent its last report to
@@ -73,7 +75,7 @@ func (e Embedded) Run(ctx context.Context) error {
 	stop := make(chan os.Signal, 1)
 	defer context.AfterFunc(ctx, func() { stop <- syscall.SIGTERM })()
 
-	p := &process{o: o, listener: e.Listener}
+	p := &process{o: o, listener: e.Listener, ownPort: e.Hooks.OwnPort}
 	if e.Log != nil {
 		p.log = o.logger(e.Log, time.RFC3339)
 	}

@@ -89,6 +89,8 @@ type process struct {
 	log logr.Logger
 	// listener, unless it is nil, is open at the address of --listen already.
 	listener net.Listener
+	// ownPort is as in Hooks.
+	ownPort  net.Listener
 	gateway  *gateway.Gateway
 	server   *forwardproxy.Server
 	stopping atomic.Bool
@@ -101,7 +103,7 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 	p.o.gateway.Log = p.log
 	p.o.gateway.MaxConnections = p.o.server.MaxConnections
 	p.o.gateway.Place = place(p.o.listen)
-	p.gateway, p.failed = gateway.New(p.o.gateway), make(chan error, 3)
+	p.gateway, p.failed = gateway.New(p.o.gateway), make(chan error, 4)
 	m := newMetrics(p.gateway, func() int { return p.server.Connections() })
 
 	config := p.o.server
@@ -150,6 +152,9 @@ func (p *process) serveClients(ctx context.Context) error {
 		return p.serve(ctx, "listen", p.o.listen, p.server.Serve)
 	}
 	p.running.Go(func() { p.failed <- p.server.Serve(p.listener) })
+	if p.ownPort != nil {
+		p.running.Go(func() { p.failed <- p.server.Serve(p.ownPort) })
+	}
 	return nil
 }
 

@@ -29,8 +29,8 @@ const (
 
 // admit starts serving a new connection, or rejects it. It blocks while too many connections have
 // yet to authenticate.
-func (s *Server) admit(socket net.Conn) {
-	c := &conn{Conn: wire.New(socket), server: s}
+func (s *Server) admit(socket net.Conn, vouching VouchingListener) {
+	c := &conn{Conn: wire.New(socket), server: s, vouching: vouching}
 	c.socket = c.Conn
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
+	"net"
+	"net/url"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -25,6 +27,23 @@ func StaticCredentials(username, password string) AuthorizeFunc {
 	return func(gotUsername, gotPassword string, ok bool) bool {
 		return EqualCredentials(gotUsername, gotPassword, username, password) && ok
 	}
+}
+
+// VouchingListener is a listener for [Server.Serve] that knows some of its clients without a password.
+type VouchingListener interface {
+	net.Listener
+	// Credentials returns those for an HTTP request that has none, or nil if the client is unknown.
+	Credentials(client net.Conn) *url.Userinfo
+}
+
+// credentials returns those of a request.
+func (c *conn) credentials(h *message.Head) (username, password string, ok bool) {
+	if c.vouching == nil || h.Find("Proxy-Authorization") != nil {
+		return parseProxyAuthorization(h)
+	}
+	user := c.vouching.Credentials(c.socket)
+	password, _ = user.Password()
+	return user.Username(), password, user != nil
 }
 
 // parseProxyAuthorization reads RFC 7617 Basic credentials. Anything but exactly one well-formed

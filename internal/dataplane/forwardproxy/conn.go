@@ -28,6 +28,8 @@ type conn struct {
 	*wire.Conn
 	socket *wire.Conn
 	server *Server
+	// vouching is nil unless such a listener has accepted the connection.
+	vouching VouchingListener
 	// anonymous is the connection's entry in the server's list of unauthenticated connections,
 	// until the client has authenticated.
 	anonymous    *list.Element
@@ -170,7 +172,7 @@ func (c *conn) request(timed bool) next {
 	if err := x.readHead(timed); err != nil {
 		return x.refuseHead(err)
 	}
-	if f := c.authenticate(parseProxyAuthorization(&x.request.Head)); f != nil {
+	if f := c.authenticate(c.credentials(&x.request.Head)); f != nil {
 		// Close the connection. Otherwise idle connections without credentials would take the
 		// connection slots of authenticated clients.
 		x.request.Close = true

@@ -62,6 +62,7 @@ func New(cfg Config) (*Server, error) {
 // listeners.
 func (s *Server) Serve(l net.Listener) error {
 	defer func() { _ = l.Close() }()
+	vouching, _ := l.(VouchingListener)
 	s.mu.Lock()
 	if s.closing.Load() {
 		s.mu.Unlock()
@@ -77,7 +78,7 @@ func (s *Server) Serve(l net.Listener) error {
 		c, err := l.Accept()
 		switch {
 		case err == nil:
-			s.admit(c)
+			s.admit(c, vouching)
 		case s.closing.Load():
 			return nil
 		case errors.Is(err, net.ErrClosed):

@@ -105,7 +105,7 @@ func FuzzSOCKS(f *testing.F) {
 		if byteByByte {
 			client.input = iotest.OneByteReader(client.input)
 		}
-		s.admit(client)
+		s.admit(client, nil)
 		must(t, s.Shutdown(t.Context()))
 		if want := requestedAddress(input); dialed != want {
 			t.Errorf("dialed %q, want %q", dialed, want)
