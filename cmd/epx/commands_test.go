@@ -226,7 +226,7 @@ func applyChecksFirst(u *user) {
 
 func runSetsVariables(u *user) {
 	want := u.epx("url", "--session", "run")
-	u.expect(7, want+" "+want, "run", "--session", "run", "sh", "-c", "echo $https_proxy $HTTP_PROXY; exit 7")
+	u.expect(7, want+" "+want, "run", "--session", "run", "sh", "-c", `echo $EGRESS_GATEWAY "${HTTP_PROXY%:*}:${EGRESS_GATEWAY##*:}"; exit 7`)
 	u.expect(127, "no-such-program", "run", "--", "no-such-program")
 	if got := u.epx("run", "printenv", "NODE_USE_ENV_PROXY"); got != "1" {
 		u.t.Errorf("NODE_USE_ENV_PROXY is %q", got)

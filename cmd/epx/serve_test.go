@@ -222,7 +222,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	u.env = append(u.env, "EGRESS_LIST_URL="+vendor.url, "EGRESS_LIST_AUTHORIZATION=Token "+listToken)
 	run := []string{"run", "--proxies=env", "--probe-url=" + site, allowLoopback}
 	file := u.write("budget.yaml", strings.Replace(budgetOf("1G"), "principals: [team], ", "", 1))
-	const script = `env; curl -s "$0"; echo; curl -s -o /dev/null -w '%{http_code} ' -x "${http_proxy##*@}" "$0"; curl -s -o /dev/null -w '%{http_code}' "$EGRESS_API/v1/proxies"; exit 7`
+	const script = `env; curl -s "$0"; echo; curl -s -o /dev/null -w '%{http_code} ' -x "${EGRESS_GATEWAY##*@}" "$0"; curl -s -o /dev/null -w '%{http_code}' "$EGRESS_API/v1/proxies"; exit 7`
 	r := u.run("", append(run, "-f", file, "--price-per-gb=4", "--", "sh", "-c", script, site)...)
 	if r.code != 7 || strings.Contains(r.stdout+r.stderr, listToken) ||
 		!strings.HasSuffix(r.stdout, "127.0.77.1\n407 401") {
@@ -335,8 +335,8 @@ func TestRunWithAList_TerminatesItsCommandOnceIfItIsKilled(t *testing.T) {
 
 	// epx relays SIGUSR1 only once it has finished starting the command. The shell never blocks, so
 	// that it can tell two quick signals apart.
-	const script = `trap 'echo ready' USR1; trap 'echo terminated; ending=1' TERM; kill -s USR1 $PPID
-while [ -e "$0" ] && { [ -z "$ending" ] || kill -0 $PPID; }; do :; done`
+	const script = findEpx + `trap 'echo ready' USR1; trap 'echo terminated; ending=1' TERM; kill -s USR1 $epx
+while [ -e "$0" ] && { [ -z "$ending" ] || kill -0 $epx; }; do :; done`
 	list := u.write("list.txt", vendor.list())
 	cmd := u.in(t, "TMPDIR="+t.TempDir()).command("run", "--proxies", list,
 		"--probe-url", startSite(t), "--", "sh", "-c", script, list)

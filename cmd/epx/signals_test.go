@@ -67,9 +67,12 @@ func (term *terminal) endsWith(want string) {
 	}
 }
 
+// findEpx sets $epx to the process ID of epx in a command of epx run, whose parent is the supervisor.
+const findEpx = `epx=$(cut -d ' ' -f 4 /proc/$PPID/stat); `
+
 // signalCounter prints a line for each SIGINT and SIGTERM, and ends with SIGUSR1.
-const signalCounter = `trap 'echo signaled' INT TERM; trap 'ending=1' USR1; echo "ready $PPID."
-while [ -z "$ending" ] && kill -0 $PPID; do sleep 0.05; done; echo ended; exit 7`
+const signalCounter = findEpx + `trap 'echo signaled' INT TERM; trap 'ending=1' USR1; echo "ready $epx."
+while [ -z "$ending" ] && kill -0 $epx; do sleep 0.05; done; echo ended; exit 7`
 
 func TestRun_ASignalArrivesOnce(t *testing.T) {
 	t.Parallel()

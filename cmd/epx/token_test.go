@@ -36,7 +36,7 @@ func tokenLifecycle(u *user) {
 	}
 	env := u.in(u.t, inherited...).epx("run", "--as", "agent", "--", "env")
 	for _, secret := range []string{u.dir, administrator["DISCOVERY_TOKEN"], administrator["EGRESS_GATEWAY"], token} {
-		if strings.Contains(env, secret) || !strings.Contains(env, "https_proxy="+proxy) {
+		if strings.Contains(env, secret) || !strings.Contains(env, "EGRESS_GATEWAY="+proxy) {
 			u.t.Errorf("looking for %s, the command's environment is:\n%s", secret, env)
 		}
 	}

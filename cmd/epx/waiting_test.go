@@ -84,7 +84,7 @@ func TestRun_NamesAMistakeWhileTheCommandRuns(t *testing.T) {
 	t.Parallel()
 	for want, c := range map[string]struct{ flag, options string }{
 		"HTTPS without --inspect":          {"--quiet", "--cacert site.crt"},
-		"sends no proxy password":          {"--inspect", `-x "${https_proxy##*@}"`},
+		"sends no proxy password":          {"--inspect", `-x "${EGRESS_GATEWAY##*@}"`},
 		"reject the gateway's certificate": {"--inspect", "--cacert site.crt"},
 	} {
 		t.Run(want, func(t *testing.T) {

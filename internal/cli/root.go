@@ -23,6 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
@@ -30,6 +31,10 @@ import (
 // Run runs epx with the arguments of a process, including its name, and returns the exit code. If
 // Ctrl-C has interrupted the command, Run ends the process.
 func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	if args[0] == supervisor.Name {
+		return supervisor.Main(args[1:])
+	}
+
 	// What these libraries log reaches the user as a returned error.
 	klog.SetLogger(logr.Discard())
 	ctrllog.SetLogger(logr.Discard())

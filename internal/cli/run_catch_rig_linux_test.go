@@ -30,7 +30,7 @@ const (
 	asRoot   = ""
 	asNobody = "setpriv --reuid=65534 --regid=65534 --clear-groups"
 	// asInDocker is root without the capabilities and the call that Docker withholds.
-	asInDocker = "setpriv --bounding-set=-sys_admin,-sys_ptrace program without-pidfd-getfd"
+	asInDocker = "setpriv --bounding-set=-sys_admin,-sys_ptrace program under-filter refuse pidfd_getfd"
 )
 
 // catchRig has a public site. Its PATH has epx, and program, which runs one of testPrograms.
@@ -98,12 +98,13 @@ func TestProgram(t *testing.T) {
 
 	args := os.Args[slices.Index(os.Args, "--")+1:]
 	testPrograms := map[string]func([]string) error{
-		"without-pidfd-getfd": execWithoutPidfdGetfd,
-		"get":                 getWithoutProxy,
-		"get-under-signals":   getUnderSignals,
-		"register-first":      registerFirst,
-		"udp":                 connectUDP,
-		"time":                printTimes,
+		"under-filter":      execUnderFilter,
+		"drop-root-and-get": dropRootAndGet,
+		"get":               getWithoutProxy,
+		"get-under-signals": getUnderSignals,
+		"register-first":    registerFirst,
+		"udp":               connectUDP,
+		"time":              printTimes,
 	}
 	if err := testPrograms[args[0]](args[1:]); err != nil {
 		fmt.Println(err)
@@ -112,22 +113,47 @@ func TestProgram(t *testing.T) {
 	syscall.Exit(0)
 }
 
-func execWithoutPidfdGetfd(command []string) error {
-	runtime.LockOSThread()
-	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_PIDFD_GETFD, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
+// execUnderFilter takes an action, the names of system calls with commas between them, and a command.
+func execUnderFilter(args []string) error {
+	numbers := map[string]uint32{
+		"pidfd_getfd": unix.SYS_PIDFD_GETFD, "seccomp": unix.SYS_SECCOMP, "sched_setattr": unix.SYS_SCHED_SETATTR,
+		"acct": unix.SYS_ACCT,
 	}
+	action := map[string]uint32{
+		"refuse": unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM), "kill": unix.SECCOMP_RET_KILL_PROCESS,
+		"listen": unix.SECCOMP_RET_USER_NOTIF,
+	}[args[0]]
+	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}}
+	for name := range strings.SplitSeq(args[1], ",") {
+		filter = append(filter,
+			unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: numbers[name], Jf: 1},
+			unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: action})
+	}
+	filter = append(filter, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW})
+
+	var flags uintptr
+	if action == unix.SECCOMP_RET_USER_NOTIF {
+		flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER
+	}
+	runtime.LockOSThread()
 	program := &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
-	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, uintptr(unsafe.Pointer(program))); errno != 0 {
+	listener, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(program)))
+	if errno != 0 {
 		return errno
 	}
+	unix.FcntlInt(listener, unix.F_SETFD, 0) // It must stay open. Without one, this is standard input.
 
-	path, _ := exec.LookPath(command[0])
-	return syscall.Exec(path, command, os.Environ())
+	path, _ := exec.LookPath(args[2])
+	return syscall.Exec(path, args[2:], os.Environ())
+}
+
+// dropRootAndGet changes its user without exec, which hides its memory, as the worker of a server does.
+func dropRootAndGet(urls []string) error {
+	if err := syscall.Setuid(65534); err != nil {
+		return err
+	}
+	return getWithoutProxy(urls)
 }
 
 func fetch(transport *http.Transport, url string) (string, error) {

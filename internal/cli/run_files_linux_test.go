@@ -21,7 +21,7 @@ func TestRun_IdleConnectionsLeaveOpenFilesForOtherWork(t *testing.T) {
 		fmt.Fprintf(&list, "http://user%d:secret@%s\n", n, r.proxyAddress)
 	}
 
-	script := fmt.Sprintf(`curl -s -w '%%{http_code}\n' 'https://shop.test/[1-%d]' | grep -c 200; ls /proc/$PPID/fd | wc -l`, pages)
+	script := fmt.Sprintf(`curl -s -w '%%{http_code}\n' 'https://shop.test/[1-%d]' | grep -c 200; ls /proc/%s/fd | wc -l`, pages, epxPID)
 	cmd := r.epx(t.Context(), "run", "--inspect", "--proxies", writeFile(t, r.dir, "list.txt", list.String()),
 		"--probe-url", "http://probe.test/", "--site-ca-file", r.dir+"/sites.crt", "--", "sh", "-c", script)
 	cmd.Args = slices.Insert(cmd.Args, 0, "sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "sh")

@@ -19,7 +19,7 @@ func TestRun_RemovesTheTemporaryFilesOfAKilledRun(t *testing.T) {
 		return r.epx(t.Context(), slices.Concat([]string{"run", "--inspect"}, r.inputs, []string{"--", "sh", "-c", script})...)
 	}
 
-	run(`kill -KILL $PPID`).Run()
+	run("kill -KILL " + epxPID).Run()
 	if left, _ := os.ReadDir(temporary); len(left) != 1 {
 		t.Fatalf("the killed run has left %v", left)
 	}

@@ -32,7 +32,7 @@ func (r *runRig) plainRun(t *testing.T, script string, flags ...string) (code in
 func plainRunTests(r *runRig) map[string]func(*testing.T) {
 	return map[string]func(*testing.T){
 		"a plain run has a summary, and keeps the command's output and exit code": func(t *testing.T) {
-			const script = `curl -s 'https://shop.test/{,?status=401}'; [ "${https_proxy##*@}" = "$(epx url | sed 's/.*@//')" ] && echo no port; exit 9`
+			const script = `curl -s 'https://shop.test/{,?status=401}'; [ "${EGRESS_GATEWAY##*@}" = "$(epx url | sed 's/.*@//')" ] && echo no port; exit 9`
 			code, stdout, notes := r.plainRun(t, script, "--inspect", "--attr", "plan=free")
 			if code != 9 || stdout != "no port\n" || !strings.HasPrefix(notes, "epx: 1 page, 0 blocked") {
 				t.Errorf("the exit code is %d, the output is %q, and the notes are\n%s", code, stdout, notes)

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
@@ -34,7 +35,7 @@ func TestMain(m *testing.M) {
 	// With --detach, epx starts itself again under the test binary's own name. That must not run the
 	// tests once more.
 	hasCommand := len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-")
-	if filepath.Base(os.Args[0]) == "epx" || hasCommand {
+	if filepath.Base(os.Args[0]) == "epx" || os.Args[0] == supervisor.Name || hasCommand {
 		os.Exit(Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
 	}
 	os.Exit(runWithOwnRecords(m))
@@ -52,6 +53,9 @@ func runWithOwnRecords(m *testing.M) int {
 	os.Setenv("XDG_STATE_HOME", state)
 	return m.Run()
 }
+
+// epxPID expands to the process ID of epx in a command of epx run, whose parent is the supervisor.
+const epxPID = `$(cut -d " " -f 4 /proc/$PPID/stat)`
 
 // rigObjects has three plans of one proxy each. Sites are refused unless they end in .test, so that
 // a browser's own requests go nowhere.

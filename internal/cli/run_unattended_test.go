@@ -135,9 +135,9 @@ func TestRunUnattended_TheJSONHasALineOfItsOwn(t *testing.T) {
 }
 
 func TestRunUnattended_WritesTheSummaryAfterASignal(t *testing.T) {
-	// The command's parent is this test, which is also epx.
+	// This test is also epx.
 	_, notes, d := runUnattended(t, withBadLinks, "--", "sh", "-c",
-		"curl -s "+loginSite+"/broken; kill -s TERM $PPID; exec sleep 60")
+		"curl -s "+loginSite+"/broken; kill -s TERM "+epxPID+"; exec sleep 60")
 	if d.Outcome != summary.Interrupted || d.ExitCode != terminated || d.Lost.Count != 1 {
 		t.Errorf("the summary is %+v, and the notes are\n%s", d, notes)
 	}
@@ -145,7 +145,7 @@ func TestRunUnattended_WritesTheSummaryAfterASignal(t *testing.T) {
 
 func TestRunUnattended_SaysThatACleanShutdownWasAnInterruption(t *testing.T) {
 	code, notes, d := runUnattended(t, withBadLinks, "--quiet", "--", "sh", "-c",
-		"trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
+		"trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM "+epxPID+"; wait")
 	if code != 0 || d.Outcome != summary.Interrupted ||
 		!strings.Contains(notes, "interrupted by a signal, so the crawl may be incomplete") {
 		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
@@ -156,7 +156,7 @@ func TestRunUnattended_ExitsWithTheSignalThatHasInterruptedIt(t *testing.T) {
 	for _, limit := range []string{"--max-lost=0", "--min-pages=1"} {
 		t.Run(limit, func(t *testing.T) {
 			code, notes, d := runUnattended(t, withBadLinks, limit, "--", "sh", "-c",
-				"curl -s "+loginSite+"/page; trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
+				"curl -s "+loginSite+"/page; trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM "+epxPID+"; wait")
 			if code != terminated || *d.CommandExitCode != 0 || d.Outcome != summary.Interrupted {
 				t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
 			}

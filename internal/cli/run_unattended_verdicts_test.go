@@ -114,7 +114,7 @@ func runCases() map[string]runCase {
 			code:   lost, counts: "0 3 0", says: "seems to reject the gateway's certificate",
 		},
 		"no proxy password": {
-			script: `curl -s -x "${https_proxy##*@}" 'https://shop.test/[1-3]'; true`, flags: "--max-lost 0",
+			script: `curl -s -x "${EGRESS_GATEWAY##*@}" 'https://shop.test/[1-3]'; true`, flags: "--max-lost 0",
 			code: lost, counts: "0 3 0",
 			says: `(?s)sends no proxy password.*the run has 3 losses \(100.0%\).*3 connections that failed at the gateway's login`,
 		},

@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -32,6 +33,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if os.Args[0] == supervisor.Name { // epx run has started this binary again.
+		os.Exit(supervisor.Main(os.Args[1:]))
+	}
 	ctrl.SetLogger(logr.Discard())
 	controlplane.Main(m)
 }

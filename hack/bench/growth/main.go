@@ -20,6 +20,7 @@ import (
 	"os"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 )
 
 var (
@@ -35,6 +36,9 @@ type row struct {
 }
 
 func main() {
+	if os.Args[0] == supervisor.Name {
+		os.Exit(supervisor.Main(os.Args[1:]))
+	}
 	if len(os.Args) > 1 && os.Args[1] == "run" {
 		os.Exit(runEpx())
 	}

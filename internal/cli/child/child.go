@@ -26,7 +26,7 @@ func Find(name string) error {
 // the code 126 or 127.
 func Run(streams output.Streams, args []string, stay bool) error {
 	if stay || runtime.GOOS == "windows" {
-		return Supervise(streams, args, nil, (*exec.Cmd).Start)
+		return Supervise(args, nil, AsChild(streams))
 	}
 	path, err := exec.LookPath(args[0])
 	if err != nil {
@@ -35,51 +35,89 @@ func Run(streams output.Streams, args []string, stay bool) error {
 	return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], syscall.Exec(path, args, os.Environ()))) //nolint:gosec // the user's own command
 }
 
+// Command is a command that has started.
+type Command interface {
+	// Signal makes sure that the command gets s once. hasReachedGroup says that the sender has also
+	// sent it to the process group of this process. It is safe for concurrent use.
+	Signal(s os.Signal, hasReachedGroup bool)
+	// Wait blocks until the command has ended, and returns its exit code as a shell would.
+	Wait() (code int, _ error)
+}
+
+// StartFunc starts the program at path. args begin with its name.
+type StartFunc func(path string, args []string) (Command, error)
+
 // Supervise is like Run with stay, and also sends the command each signal from orders. On Windows,
-// any of them kills it. start starts the command, and none of the processes that help to watch it.
-func Supervise(streams output.Streams, args []string, orders <-chan os.Signal, start func(*exec.Cmd) error) error {
+// any of them kills it.
+func Supervise(args []string, orders <-chan os.Signal, start StartFunc) error {
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return exit.WithCode(127, err)
 	}
 
-	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
-	child.Stdin, child.Stdout, child.Stderr = streams.In, streams.Out, streams.Notes
 	signals := newRelay(args)
 	defer signals.close()
 
-	finished, err := startChild(child, start)
-	if err != nil {
+	command, err := start(path, args)
+	if exit.IsSilent(err) {
+		return err
+	} else if err != nil {
 		return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], err))
 	}
-	defer finished()
 
-	go signals.passTo(child.Process)
+	go signals.passTo(command)
 	done := make(chan struct{})
 	defer close(done)
+	go obey(orders, command, done)
 
-	go obey(orders, child.Process, done)
-	var ended *exec.ExitError
-	if err = child.Wait(); !errors.As(err, &ended) {
+	code, err := command.Wait()
+	if err != nil || code == 0 {
 		return err
 	}
-	if status, ok := ended.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return exit.Silent(128 + int(status.Signal()))
-	}
-	return exit.Silent(ended.ExitCode())
+	return exit.Silent(code)
 }
 
 // obey sends the signals from orders to the command until done is closed.
-func obey(orders <-chan os.Signal, command *os.Process, done <-chan struct{}) {
+func obey(orders <-chan os.Signal, command Command, done <-chan struct{}) {
 	for {
 		select {
 		case <-done:
 			return
 		case s := <-orders:
-			if runtime.GOOS == "windows" {
-				s = os.Kill
-			}
-			_ = command.Signal(s) // It may just have ended.
+			command.Signal(s, false)
 		}
 	}
+}
+
+// AsChild starts a command as a child of this process, which then knows nothing of its descendants.
+func AsChild(streams output.Streams) StartFunc {
+	return func(path string, args []string) (Command, error) {
+		cmd := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = streams.In, streams.Out, streams.Notes
+		finished, err := startChild(cmd)
+		return ownChild{cmd, finished}, err
+	}
+}
+
+// ownChild is a Command of AsChild.
+type ownChild struct {
+	cmd      *exec.Cmd
+	finished func()
+}
+
+func (c ownChild) Wait() (int, error) {
+	defer c.finished()
+	if err := c.cmd.Wait(); !errors.As(err, new(*exec.ExitError)) {
+		return 0, err
+	}
+	status, _ := c.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	return ExitCode(status), nil
+}
+
+// ExitCode returns the exit code that a shell would report.
+func ExitCode(status syscall.WaitStatus) int {
+	if status.Signaled() {
+		return exit.BySignal + int(status.Signal())
+	}
+	return status.ExitStatus()
 }

@@ -2,6 +2,7 @@ package child
 
 import (
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -15,7 +16,7 @@ import (
 
 // startChild adapts a command to Windows and starts it. Until finished is called, killing this
 // process also kills the command.
-func startChild(child *exec.Cmd, start func(*exec.Cmd) error) (finished func(), err error) {
+func startChild(child *exec.Cmd) (finished func(), err error) {
 	if through.IsBatchFile(child.Path) {
 		line, err := through.BatchCommandLine(filepath.Clean(child.Path), child.Args[1:])
 		if err != nil {
@@ -31,11 +32,15 @@ func startChild(child *exec.Cmd, start func(*exec.Cmd) error) (finished func(), 
 	}
 
 	untie := tieChildren()
-	if err := start(child); err != nil {
+	if err := child.Start(); err != nil {
 		untie()
 		return nil, err
 	}
 	return untie, nil
+}
+
+func (c ownChild) Signal(os.Signal, bool) {
+	_ = c.cmd.Process.Kill() // It may just have ended.
 }
 
 // tieChildren puts this process into a job, which later children inherit and which Windows kills

@@ -18,7 +18,7 @@ func Init(args []string) error {
 	}
 
 	signals := make(chan os.Signal, 8)
-	Notify(signals, commandSignals...)
+	NotifyOfCommandSignals(signals)
 	again, err := os.StartProcess(self, append([]string{os.Args[0]}, args...), //nolint:gosec // its own command line
 		&os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}})
 	if err != nil {
@@ -26,7 +26,11 @@ func Init(args []string) error {
 	}
 
 	// A signal to the whole group then arrives twice, but within RepeatWindow.
-	go obey(signals, again, nil)
+	go func() {
+		for s := range signals {
+			_ = again.Signal(s) // It may just have ended.
+		}
+	}()
 	code, err := reaper.Until(again.Pid)
 	if err != nil || code == 0 {
 		return err

@@ -14,6 +14,9 @@ var commandSignals = []os.Signal{
 	syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
 }
 
+// NotifyOfCommandSignals is Notify for the signals that are meant for a command.
+func NotifyOfCommandSignals(c chan<- os.Signal) { Notify(c, commandSignals...) }
+
 // relay passes on the signals that have reached this process but not the command. Many crawlers
 // lose their output on a second signal. The command stays in the process group of epx, so that the
 // terminal, pipelines and job control treat it as they would without epx.
@@ -27,14 +30,14 @@ type relay struct {
 // they do not cut the summary short.
 func newRelay(command []string) *relay {
 	r := &relay{signals: make(chan os.Signal, 8), closed: make(chan struct{})}
-	Notify(r.signals, commandSignals...)
+	NotifyOfCommandSignals(r.signals)
 	SurviveClosedPipes()
 	r.witness = startWitness(command)
 	return r
 }
 
 // passTo blocks until close is called.
-func (r *relay) passTo(command *os.Process) {
+func (r *relay) passTo(command Command) {
 	for {
 		select {
 		case <-r.closed:
@@ -42,9 +45,7 @@ func (r *relay) passTo(command *os.Process) {
 		case first := <-r.signals:
 			arrived := time.Now()
 			for _, s := range r.collect(first) {
-				if !r.hasReached(command, s, arrived) {
-					_ = command.Signal(s)
-				}
+				command.Signal(s, r.hasReachedGroup(s, arrived))
 			}
 		}
 	}
@@ -65,11 +66,8 @@ func (r *relay) collect(first os.Signal) []os.Signal {
 	}
 }
 
-// hasReached reports whether the sender of s has also sent it to the command.
-func (r *relay) hasReached(command *os.Process, s os.Signal, arrived time.Time) bool {
-	if group, err := syscall.Getpgid(command.Pid); err == nil && group != syscall.Getpgrp() {
-		return false // The command has left the group, as timeout and setsid do.
-	}
+// hasReachedGroup reports whether the sender of s has sent it to this whole process group.
+func (r *relay) hasReachedGroup(s os.Signal, arrived time.Time) bool {
 	if received, ok := r.witness.lastReceived(s); ok {
 		return received.After(arrived.Add(-RepeatWindow))
 	}

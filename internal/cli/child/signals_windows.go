@@ -14,7 +14,7 @@ func newRelay([]string) relay {
 	return relay{}
 }
 
-func (relay) passTo(*os.Process) {}
+func (relay) passTo(Command) {}
 
 func (relay) close() {}
 

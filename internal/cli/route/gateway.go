@@ -105,8 +105,7 @@ func (g *Gateway) Dialer(ctx context.Context) (through.DialFunc, error) {
 		return tunnel.Dial, nil
 	}
 
-	remote := *g.URL // epx run goes on to replace g.URL with the URL of its local port.
-	return func(ctx context.Context) (net.Conn, error) { return g.API.Dial(ctx, &remote) }, nil
+	return func(ctx context.Context) (net.Conn, error) { return g.API.Dial(ctx, g.URL) }, nil
 }
 
 // apiAs connects to the API as a principal of this host, or as usual if name is empty.

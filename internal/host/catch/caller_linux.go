@@ -13,6 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// mayHaveIPAddress judges by the length of the address alone, which needs no access to the caller.
+// Agents for keys hide their memory, and connect only to Unix sockets.
+func (c call) mayHaveIPAddress() bool {
+	const storage = 128               // struct sockaddr_storage
+	length := uint32(c.addressLength) //nolint:gosec // the kernel also reads 32 bits
+	return length == unix.SizeofSockaddrInet4 || length == unix.SizeofSockaddrInet6 || length == storage
+}
+
 // destination reads the call's address from the caller's memory. The result is invalid unless that
 // is an IP address. It is in its IPv6 form if the socket is one for IPv6.
 func (c call) destination() (netip.AddrPort, error) {

@@ -5,7 +5,8 @@
 // A seccomp filter stops each connect of the command and its descendants, and this process lets
 // most of them continue. It connects the others to a local port instead, which reads the site's
 // name from the client's first bytes, and opens a tunnel to it. Once this process has ended, every
-// connect fails, so nothing reaches a site directly. See
+// connect fails, so it must outlive them all. It must also adopt their orphans, because Yama lets it
+// read only the memory of its descendants. See
 // https://man7.org/linux/man-pages/man2/seccomp_unotify.2.html.
 package catch
 
@@ -15,7 +16,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,24 +26,39 @@ import (
 // acceptPause is the time after a failed accept.
 const acceptPause = 100 * time.Millisecond
 
-// ErrHidden is matched by the error about a process whose memory the system does not let this one
-// read. Its connections are not caught.
-var ErrHidden = errors.New("the system does not let epx see where it connects")
-
-// ErrSupervised says that a process tree cannot have a second Catcher.
-var ErrSupervised = errors.New("another program already supervises this process's system calls")
+// Observer learns what the caught processes do. Its methods must be safe for concurrent use. Except
+// for Failed, the caller's connect waits for them, so the thread still exists.
+type Observer interface {
+	// Crawls says that a thread connects to a site or to the gateway.
+	Crawls(thread int)
+	// ConnectsDirectly says that a thread opens a connection to a public address that is not caught,
+	// and that NO_PROXY does not list.
+	ConnectsDirectly(thread int, to netip.AddrPort)
+	// IsHidden says that the system does not let this process see where a thread connects.
+	IsHidden(thread int)
+	// Failed says why a caught connection has failed.
+	Failed(error)
+}
 
 // Catcher starts one command, and catches its connections.
 type Catcher struct {
-	routes routes
-	failed func(error)
+	observer Observer
+	// isRestricted says that only the system calls without which it cannot catch may be used.
+	isRestricted bool
 	// user is this process's user ID, which one of its threads can leave for a moment.
 	user int
 	// port is the local port to which caught sockets are connected.
 	port netip.AddrPort
 	// onFilteredThread runs a function on the thread whose children inherit the filter.
 	onFilteredThread chan func()
-	used             atomic.Bool
+	// routes is set before the command starts.
+	routes atomic.Pointer[routes]
+	// hasEnded says that the gateway of routes is no longer to be used.
+	hasEnded atomic.Bool
+	hosts    hosts
+	// gateways are the nested runs that have a gateway of their own. Only the thread that answers
+	// the calls uses them.
+	gateways nestedGateways
 
 	// mu is held from a socket's connect until its entry is in wanted, because the port can accept
 	// the connection before connect has returned.
@@ -59,21 +74,24 @@ type connection struct {
 	routes routes
 }
 
-// Open returns a Catcher that works until ctx ends, or an error that says why this system cannot
-// catch. failed is told why a connection has failed, or gets ErrHidden, and must be safe for
-// concurrent use.
-func Open(ctx context.Context, r Routes, failed func(error)) (*Catcher, error) {
+// Open returns a Catcher that works until ctx ends, or an error that says why this system cannot catch.
+//
+// A seccomp filter that this process has inherited can kill it for a system call, as those of systemd
+// do. Open makes each unusual call once, so that this happens before the command has started. With
+// isRestricted, the Catcher does without those that are optional.
+func Open(ctx context.Context, observer Observer, isRestricted bool) (*Catcher, error) {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, err
 	}
 
 	c := &Catcher{
-		routes:           r.compile(),
-		failed:           failed,
+		observer:         observer,
+		isRestricted:     isRestricted,
 		user:             os.Geteuid(),
 		port:             netip.MustParseAddrPort(l.Addr().String()),
 		onFilteredThread: make(chan func()),
+		hosts:            newHosts(),
 		wanted:           map[netip.AddrPort]connection{},
 	}
 	if err := c.install(ctx); err != nil {
@@ -85,15 +103,18 @@ func Open(ctx context.Context, r Routes, failed func(error)) (*Catcher, error) {
 	return c, nil
 }
 
-// Start is cmd.Start for a command whose connections are caught. The context of Open must not have ended.
-func (c *Catcher) Start(cmd *exec.Cmd) error {
+// Start calls start, and catches the connections of the process that this starts. The context of
+// Open must not have ended.
+func (c *Catcher) Start(r Routes, start func() error) error {
+	c.routes.Store(new(r.compile()))
 	started := make(chan error)
-	c.onFilteredThread <- func() { started <- cmd.Start() }
+	c.onFilteredThread <- func() { started <- start() }
 	return <-started
 }
 
-// Used reports whether the command has connected to a site, or to the gateway's port.
-func (c *Catcher) Used() bool { return c.used.Load() }
+// EndRun makes further connections to sites fail, because nothing counts them any more, and another
+// program can take the gateway's port. All others go on as before.
+func (c *Catcher) EndRun() { c.hasEnded.Store(true) }
 
 func (c *Catcher) accept(ctx context.Context, l net.Listener) {
 	defer l.Close() //nolint:errcheck // otherwise connections would wait in its queue
@@ -103,7 +124,7 @@ func (c *Catcher) accept(ctx context.Context, l net.Listener) {
 		case ctx.Err() != nil:
 			return
 		case err != nil: // This process has no descriptor left, until some connections have ended.
-			c.failed(err)
+			c.observer.Failed(err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(acceptPause):
@@ -127,7 +148,7 @@ func (c *Catcher) serve(ctx context.Context, conn net.Conn) {
 		return
 	}
 
-	if err := caught.routes.relay(ctx, wire.New(conn), caught.to); err != nil && ctx.Err() == nil {
-		c.failed(err)
+	if err := c.relay(ctx, wire.New(conn), caught); err != nil && ctx.Err() == nil {
+		c.observer.Failed(err)
 	}
 }

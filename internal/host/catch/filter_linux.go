@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
-	"strconv"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -28,9 +26,7 @@ var againstSignals = []uintptr{
 
 // install gives one thread the filter, and answers its notifications.
 func (c *Catcher) install(ctx context.Context) error {
-	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
-		return errors.New("/proc is missing, or is that of another PID namespace")
-	}
+	c.tryCalls()
 
 	installed := make(chan error)
 	go func() {
@@ -52,6 +48,21 @@ func (c *Catcher) install(ctx context.Context) error {
 		}
 	}()
 	return <-installed
+}
+
+// tryCalls makes the unusual system calls of the Catcher, with arguments that change nothing.
+func (c *Catcher) tryCalls() {
+	numbers := []uintptr{unix.SYS_PROCESS_VM_READV, unix.SYS_GETXATTR}
+	if !c.isRestricted {
+		numbers = append(numbers,
+			unix.SYS_PIDFD_OPEN, unix.SYS_PIDFD_GETFD, unix.SYS_SCHED_GETATTR, unix.SYS_SCHED_SETATTR,
+			unix.SYS_SETRESUID, unix.SYS_SETRESGID)
+	}
+
+	const invalid = ^uintptr(0)
+	for _, number := range numbers {
+		_, _, _ = unix.RawSyscall6(number, invalid, invalid, invalid, invalid, invalid, invalid)
+	}
 }
 
 func filterThisThread() (listener, error) {
@@ -88,7 +99,7 @@ func filterThisThread() (listener, error) {
 
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return 0, ErrSupervised
+		return 0, errors.New("another program already supervises this process's system calls")
 	case err != nil:
 		return 0, fmt.Errorf("the system refuses a seccomp filter: %w", err)
 	case !l.canReplace():

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
 const (
@@ -27,8 +29,9 @@ type opening struct {
 	isForProxy bool
 }
 
-// readOpening consumes nothing. It blocks until the first bytes are complete, or a read fails.
-func readOpening(client *wire.Conn) opening {
+// readOpening consumes nothing. It blocks until the first bytes are complete, or a read fails. port is
+// the one to which the client has connected.
+func readOpening(client *wire.Conn, port uint16) opening {
 	first, err := client.Peek(1)
 	if err != nil {
 		return opening{}
@@ -38,16 +41,29 @@ func readOpening(client *wire.Conn) opening {
 		return opening{host: validHost(name)}
 	}
 
+	if isSOCKS(client.Buffered()) {
+		return opening{isForProxy: true}
+	}
+
 	for !http1.Complete(client.Buffered()) {
 		data := client.Buffered()
 		if http1.Sniff(data) == http1.OtherProtocol || len(data) >= maxHeadBytes || client.Fill() != nil {
 			return opening{}
 		}
 	}
-	return openingOfRequest(client.Buffered())
+	return openingOfRequest(client.Buffered(), port)
 }
 
-func openingOfRequest(data []byte) opening {
+// isSOCKS reports whether data is the whole first message of a client of SOCKS5 (RFC 1928) or SOCKS4.
+func isSOCKS(data []byte) bool {
+	const connect, shortestOfSOCKS4 = 1, 9
+	if len(data) > 2 && data[0] == 5 {
+		return len(data) == 2+int(data[1])
+	}
+	return len(data) >= shortestOfSOCKS4 && data[0] == 4 && data[1] == connect && data[len(data)-1] == 0
+}
+
+func openingOfRequest(data []byte, port uint16) opening {
 	var head http1.Head
 	replay := wire.Replay(bytes.Clone(data))
 	defer replay.Close() //nolint:errcheck // only read
@@ -61,7 +77,9 @@ func openingOfRequest(data []byte) opening {
 	case head.Method == http.MethodConnect:
 		o.isForProxy = true
 	case isAbsolute: // Host does not name the peer. A few clients also send this form to sites.
-		o.isForProxy = head.Find("Proxy-Authorization") != nil
+		target, err := url.Parse(head.Target)
+		isForOtherPort := err == nil && !strings.HasSuffix(through.AddressOf(target), ":"+strconv.Itoa(int(port)))
+		o.isForProxy = isForOtherPort || head.Find("Proxy-Authorization") != nil
 	case host != nil:
 		o.host = validHost((&url.URL{Host: host.Value}).Hostname())
 	}

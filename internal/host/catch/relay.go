@@ -25,9 +25,10 @@ const openingTimeout = 10 * time.Second
 const dialTimeout = 10 * time.Second
 
 // relay serves a client that wanted to connect to an address, and blocks until that connection has ended.
-func (r routes) relay(ctx context.Context, client *wire.Conn, to netip.AddrPort) error {
+func (c *Catcher) relay(ctx context.Context, client *wire.Conn, caught connection) error {
+	r, to := caught.routes, caught.to
 	_ = client.SetReadDeadline(wire.Deadline(openingTimeout))
-	o := readOpening(client)
+	o := readOpening(client, to.Port())
 	_ = client.SetReadDeadline(time.Time{})
 	if len(client.Buffered()) == 0 && client.PeerClosed() { // It has only tested the port.
 		return nil
@@ -36,11 +37,15 @@ func (r routes) relay(ctx context.Context, client *wire.Conn, to netip.AddrPort)
 	address := net.JoinHostPort(cmp.Or(o.host, to.Addr().String()), strconv.Itoa(int(to.Port())))
 	var peer *wire.Conn
 	var err error
+	switch {
 	// The crawler's own proxy is reached directly, as it is on any other port. An exit would
 	// otherwise see its password.
-	if o.isForProxy || r.isDirect(address) {
+	case o.isForProxy, r.isDirect(address):
 		peer, err = dialDirectly(ctx, to, address)
-	} else {
+	case c.hasEnded.Load() && r.gateway.String() == c.routes.Load().gateway.String():
+		err = errors.New("the run has ended")
+	default:
+		c.hosts.noteSite(to.Addr())
 		peer, err = r.openTunnel(ctx, address)
 	}
 

@@ -9,19 +9,17 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
-const httpPort, httpsPort = 80, 443
-
 // Routes say where caught connections go, unless the variables of their process say otherwise.
 type Routes struct {
-	// Gateway is the http URL that the proxy variables name, with its credentials if it needs any.
-	Gateway *url.URL
-	// Own are the URLs of the gateway and the APIs. Their hosts and ports are reached directly, but
-	// not the names below them.
-	Own []string
+	// Gateways are all URLs at which the command can reach the gateway. The first is the http URL in
+	// EGRESS_GATEWAY, with its credentials if it needs any.
+	Gateways []string
+	// APIs are the URLs of the APIs. Their hosts and ports are reached directly, like those of
+	// Gateways, but not the names below them.
+	APIs []string
 	// NoProxy are the user's values of no_proxy and NO_PROXY.
 	NoProxy []string
 }
@@ -29,19 +27,44 @@ type Routes struct {
 // routes are the Routes of one process.
 type routes struct {
 	gateway *url.URL
-	// own has the host:port of each of Routes.Own.
+	// gatewayPorts are those of Routes.GatewayPorts.
+	gatewayPorts []uint16
+	// own has the host:port of each gateway and API.
 	own     []string
 	noProxy []string
 }
 
+// GatewayPorts returns the ports of Gateways. A URL can have a name, so a connection to the gateway
+// is known by its port alone.
+func (r Routes) GatewayPorts() (ports []uint16) {
+	for _, address := range addressesOf(r.Gateways) {
+		ports = append(ports, portOf(address))
+	}
+	return ports
+}
+
 func (r Routes) compile() routes {
-	compiled := routes{gateway: r.Gateway, noProxy: r.NoProxy}
-	for _, text := range r.Own {
-		if u, err := url.Parse(text); err == nil {
-			compiled.own = append(compiled.own, strings.ToLower(through.AddressOf(u)))
+	gateway, _ := url.Parse(r.Gateways[0]) // epx has printed it.
+	return routes{
+		gateway: gateway, gatewayPorts: r.GatewayPorts(),
+		own: addressesOf(slices.Concat(r.Gateways, r.APIs)), noProxy: r.NoProxy,
+	}
+}
+
+// addressesOf returns the host:port of each valid URL, in lower case.
+func addressesOf(urls []string) (addresses []string) {
+	for _, text := range urls {
+		if u, err := url.Parse(text); err == nil && u.Host != "" {
+			addresses = append(addresses, strings.ToLower(through.AddressOf(u)))
 		}
 	}
-	return compiled
+	return addresses
+}
+
+func portOf(address string) uint16 {
+	_, text, _ := strings.CutLast(address, ":")
+	port, _ := strconv.ParseUint(text, 10, 16) // No connection has the port of an invalid URL.
+	return uint16(port)
 }
 
 // with returns the routes of a process that has these NAME=VALUE variables. A script may have added
@@ -58,12 +81,6 @@ func (r routes) with(variables []string) routes {
 		}
 	}
 	return r
-}
-
-// mayBeSite reports whether an address is one at which sites are.
-func mayBeSite(to netip.AddrPort) bool {
-	isWeb := to.Port() == httpPort || to.Port() == httpsPort
-	return isWeb && !(forwardproxy.DestinationPolicy{}).Internal(to.Addr())
 }
 
 // isDirect reports whether a host:port in lower case is exempt from the gateway.
@@ -84,8 +101,10 @@ func (r routes) isDirect(address string) bool {
 	return proxy == nil && err == nil
 }
 
-// isGateway reports whether to has the gateway's port. The gateway's URL can have a name, so the
-// address is not compared.
-func (r routes) isGateway(to netip.AddrPort) bool {
-	return strings.HasSuffix(through.AddressOf(r.gateway), ":"+strconv.Itoa(int(to.Port())))
+// isGateway reports whether to has a port of the gateway.
+func (r routes) isGateway(to netip.AddrPort) bool { return slices.Contains(r.gatewayPorts, to.Port()) }
+
+// hasOwnPort reports whether to has the port of the gateway or of an API.
+func (r routes) hasOwnPort(to netip.AddrPort) bool {
+	return slices.ContainsFunc(r.own, func(address string) bool { return portOf(address) == to.Port() })
 }

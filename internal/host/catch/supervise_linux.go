@@ -2,7 +2,6 @@ package catch
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/netip"
 	"runtime"
@@ -16,16 +15,21 @@ import (
 func (c *Catcher) supervise(l listener) {
 	runtime.LockOSThread() // asCaller needs it.
 	defer l.close()        //nolint:errcheck // nothing is buffered
-	wakeFirst()
+	if !c.isRestricted {
+		wakeFirst()
+	}
 
 	for {
 		stopped, ok := l.receive()
 		if !ok {
 			return
 		}
+		if c.answerNestedRun(l, stopped) {
+			continue
+		}
 
 		err := c.answer(l, stopped)
-		if errors.Is(err, fs.ErrPermission) {
+		if errors.Is(err, fs.ErrPermission) && !c.isRestricted {
 			err = stopped.asCaller(func() error { return c.answer(l, stopped) })
 		}
 		if err == nil {
@@ -34,9 +38,8 @@ func (c *Catcher) supervise(l listener) {
 
 		// The kernel rejects a bad address or descriptor itself. Any other call may be one to a
 		// database, so it cannot be refused.
-		if !errors.Is(err, unix.EFAULT) && l.isWaiting(stopped) {
-			status, _ := stopped.status()
-			c.failed(fmt.Errorf("the connections of %s (process %d) are not caught, because %w", status.Name, status.TGID, ErrHidden))
+		if !errors.Is(err, unix.EFAULT) && stopped.mayHaveIPAddress() && l.isWaiting(stopped) {
+			c.observer.IsHidden(int(stopped.thread))
 		}
 		l.resume(stopped)
 	}
@@ -58,33 +61,51 @@ func (c *Catcher) answer(l listener, stopped call) error {
 		return err
 	}
 
-	to := netip.AddrPortFrom(given.Addr().Unmap(), given.Port())
-	if !mayBeSite(to) {
-		if c.routes.isGateway(to) {
-			c.used.Store(true)
+	to, own := netip.AddrPortFrom(given.Addr().Unmap(), given.Port()), c.routes.Load()
+	caught := connection{to: to}
+	isExempt := !isPublic(to) || c.gateways.has(stopped)
+	if !isExempt {
+		caught.routes = own.with(stopped.variables(c.user))
+		isExempt = caught.routes.isDirect(to.String())
+	}
+
+	switch {
+	case isExempt, !c.hosts.mayBeSite(to):
+		if own.isGateway(to) {
+			c.observer.Crawls(int(stopped.thread))
+		} else if !isExempt {
+			c.noteDirect(stopped, to)
 		}
 		l.resume(stopped)
-		return nil
+	default:
+		c.catch(l, stopped, caught, given.Addr().Is6())
 	}
+	return nil
+}
 
-	caught := connection{to: to, routes: c.routes.with(stopped.variables(c.user))}
-	if caught.routes.isDirect(to.String()) {
-		l.resume(stopped)
-		return nil
+// noteDirect is for a call to a public address that is left alone.
+func (c *Catcher) noteDirect(stopped call, to netip.AddrPort) {
+	const dnsPort = 53
+	protocol, _ := stopped.protocol() // The kernel rejects a bad descriptor.
+	if strings.Contains(protocol, "TCP") && to.Port() != dnsPort && !c.routes.Load().hasOwnPort(to) {
+		c.hosts.noteDirect(to)
+		c.observer.ConnectsDirectly(int(stopped.thread), to)
 	}
+}
 
+// catch answers a call that may be one to a site.
+func (c *Catcher) catch(l listener, stopped call, caught connection, isIPv6 bool) {
 	switch protocol, err := stopped.protocol(); {
 	case err != nil:
 		l.finish(stopped, errnoOf(err))
 	case strings.Contains(protocol, "TCP"):
-		c.used.Store(true)
-		l.finish(stopped, errnoOf(c.redirect(l, stopped, caught, given.Addr().Is6())))
-	case to.Port() == httpsPort: // This is QUIC, whose client then uses TCP.
+		c.observer.Crawls(int(stopped.thread))
+		l.finish(stopped, errnoOf(c.redirect(l, stopped, caught, isIPv6)))
+	case isHTTPSPort(caught.to.Port()): // This is QUIC, whose client then uses TCP.
 		l.finish(stopped, unix.ENETUNREACH)
 	default: // Resolvers connect UDP sockets to sort addresses, and send nothing.
 		l.resume(stopped)
 	}
-	return nil
 }
 
 func errnoOf(err error) unix.Errno {
@@ -100,6 +121,9 @@ func errnoOf(err error) unix.Errno {
 // and Asio register before they connect. Docker allows that only with CAP_SYS_PTRACE
 // (https://github.com/moby/moby/issues/45622), so the socket is replaced there.
 func (c *Catcher) redirect(l listener, stopped call, caught connection, isIPv6 bool) error {
+	if c.isRestricted {
+		return c.replace(l, stopped, caught, isIPv6)
+	}
 	socket, err := stopped.borrow()
 	if err != nil {
 		return c.replace(l, stopped, caught, isIPv6)

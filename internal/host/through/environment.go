@@ -14,6 +14,11 @@ import (
 type Environment struct {
 	// Proxy is the gateway's URL with credentials.
 	Proxy string
+	// OwnPort, unless it is empty, replaces Proxy in the standard variables. It is the same URL with
+	// the address of a port at which the run's processes need no password, because browsers take only
+	// the address from there. EGRESS_GATEWAY keeps asking for it: many clients send their credentials
+	// only when asked, and a session that a program has added to them would otherwise be lost.
+	OwnPort string
 	// APIs are the URLs of the operator's API. Requests to them carry tokens, so they must not pass
 	// through an exit.
 	APIs []string
@@ -61,9 +66,10 @@ func (e Environment) Variables() (variables map[string]string, notices []string)
 
 	variables = map[string]string{"EGRESS_GATEWAY": e.Proxy, "NODE_USE_ENV_PROXY": "1"}
 	// Clients disagree on which case wins, so both get the same value.
+	proxy := cmp.Or(e.OwnPort, e.Proxy)
 	for name, value := range map[string]string{
-		"http_proxy": e.Proxy, "https_proxy": e.Proxy, "all_proxy": e.Proxy, "no_proxy": noProxy,
-		"ws_proxy": e.Proxy, "wss_proxy": e.Proxy, // aiohttp reads only these for a WebSocket.
+		"http_proxy": proxy, "https_proxy": proxy, "all_proxy": proxy, "no_proxy": noProxy,
+		"ws_proxy": proxy, "wss_proxy": proxy, // aiohttp reads only these for a WebSocket.
 	} {
 		variables[name] = value
 		variables[strings.ToUpper(name)] = value
@@ -109,9 +115,12 @@ func (e Environment) exemptions(address string) []string {
 	if !isLoopback(host) {
 		return []string{host}
 	}
-	if site, err := url.Parse(e.Site); err == nil && site.Hostname() == host {
+	switch site, err := url.Parse(e.Site); {
+	case err == nil && site.Hostname() == host:
 		// Those two clients understand a prefix, which most of the others ignore.
 		return []string{u.Host, host + "/32", "localhost"}
+	case err == nil && site.Hostname() == "127.0.0.1":
+		return []string{host, "localhost"}
 	}
 	return []string{host, "localhost", "127.0.0.1"}
 }

@@ -2,6 +2,7 @@ package through
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ const (
 	OwnUser Audience = iota
 	// AllUsers is everyone who can reach the port.
 	AllUsers
+	// OwnUserWithoutPassword is like OwnUser, for a client that sends no credentials. The bytes of all
+	// other clients pass unchanged, so the gateway judges them.
+	OwnUserWithoutPassword
 )
 
 // Forward passes each connection of l on to dial, until ctx ends. With user, it adds those
@@ -64,6 +68,11 @@ func Forward(
 func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userinfo, audience Audience) error {
 	unread := bufio.NewReader(conn)
 	from := io.Reader(unread)
+	if audience == OwnUserWithoutPassword {
+		_ = conn.SetReadDeadline(time.Now().Add(headTimeout))
+		from, user = vouch(conn, unread, user), nil
+		_ = conn.SetReadDeadline(time.Time{})
+	}
 	if user != nil {
 		_ = conn.SetReadDeadline(time.Now().Add(headTimeout))
 		limited := &io.LimitedReader{R: conn, N: maxHeadBytes}
@@ -104,8 +113,28 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 			_ = peer.Close()
 		}
 	}()
-	_, _ = io.Copy(conn, peer)
+	if _, err := io.Copy(conn, peer); err != nil {
+		if tcp, ok := conn.(*net.TCPConn); ok {
+			_ = tcp.SetLinger(0) // The client then sees a reset, so a cut body does not look whole.
+		}
+	}
 	return nil
+}
+
+// vouch returns all that a client sends. Its first request gains user's credentials if it has none,
+// and if the client is part of OwnUser.
+func vouch(conn net.Conn, unread *bufio.Reader, user *url.Userinfo) io.Reader {
+	var sent bytes.Buffer
+	buffered := bufio.NewReader(io.TeeReader(io.LimitReader(unread, maxHeadBytes), &sent))
+	head, err := withCredentials(buffered, user)
+	rest := sent.Len() - buffered.Buffered()
+
+	hasOwn := bytes.Contains(bytes.ToLower(sent.Bytes()[:rest]), []byte("\nproxy-authorization:"))
+	if err != nil || hasOwn || localpeer.Check(conn) != nil {
+		return io.MultiReader(&sent, unread)
+	}
+	sent.Next(rest)
+	return io.MultiReader(strings.NewReader(head), &sent, unread)
 }
 
 // admit responds to a client that is not part of the audience. A client that has left is no error.

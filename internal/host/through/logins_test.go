@@ -15,7 +15,7 @@ import (
 func connectToWatchedPort(t *testing.T, dial DialFunc) (net.Conn, *LoginWatcher, chan forwardproxy.Event) {
 	events := make(chan forwardproxy.Event, 10)
 	w := &LoginWatcher{Observe: func(e forwardproxy.Event) { events <- e }}
-	port, err := OpenPort(t.Context(), w.Watch(dial), nil, func(error) {})
+	port, err := OpenPort(t.Context(), w.Watch(dial), nil, OwnUser, func(error) {})
 	if err != nil {
 		t.Fatal(err)
 	}

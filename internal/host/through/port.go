@@ -16,8 +16,8 @@ type Port struct {
 	used atomic.Bool
 }
 
-// OpenPort runs Forward for OwnUser on a free port until ctx ends.
-func OpenPort(ctx context.Context, dial DialFunc, user *url.Userinfo, failed func(error)) (*Port, error) {
+// OpenPort runs Forward on a free port until ctx ends.
+func OpenPort(ctx context.Context, dial DialFunc, user *url.Userinfo, audience Audience, failed func(error)) (*Port, error) {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, err
@@ -26,15 +26,15 @@ func OpenPort(ctx context.Context, dial DialFunc, user *url.Userinfo, failed fun
 	p := &Port{Address: netip.MustParseAddrPort(l.Addr().String())}
 	go func() {
 		defer l.Close() //nolint:errcheck // otherwise connections would wait in its queue
-		if err := Forward(ctx, notingListener{l, &p.used}, dial, user, OwnUser, failed); err != nil {
+		if err := Forward(ctx, notingListener{l, &p.used}, dial, user, audience, failed); err != nil {
 			failed(err)
 		}
 	}()
 	return p, nil
 }
 
-// Used reports whether a client has connected to the port.
-func (p *Port) Used() bool { return p.used.Load() }
+// Used reports whether a client has connected to the port, which can be nil.
+func (p *Port) Used() bool { return p != nil && p.used.Load() }
 
 // notingListener sets used when it accepts a connection.
 type notingListener struct {

@@ -55,7 +55,7 @@ func connectionsBefore(t *testing.T, l net.Listener, last net.Addr) int {
 
 func TestPort_CountsAConnectionWithoutARequestAsUse(t *testing.T) {
 	dial := func(context.Context) (net.Conn, error) { return nil, net.ErrClosed }
-	port, err := OpenPort(t.Context(), dial, url.User("user"), func(error) {})
+	port, err := OpenPort(t.Context(), dial, url.User("user"), OwnUser, func(error) {})
 	if err != nil {
 		t.Fatal(err)
 	}

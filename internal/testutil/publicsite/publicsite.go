@@ -1,4 +1,4 @@
-// Package publicsite serves a site on ports 80 and 443 of an address that looks public, beside a
+// Package publicsite serves a site on several ports of an address that looks public, beside a
 // proxy. It works only in the namespaces of package isolated, because it changes the addresses of
 // loopback and /etc/hosts.
 package publicsite
@@ -36,6 +36,7 @@ const (
 )
 
 // Site responds with "proxied" or "direct", and a line break. Its names are site.test, own.test and test.
+// It has HTTP on ports 80, 8080 and 9080, and HTTPS on 443, 8443 and 9443. The proxy refuses the last.
 type Site struct {
 	// Dir is a directory that every user can read.
 	Dir string
@@ -70,14 +71,19 @@ func Start(t *testing.T) *Site {
 	})
 	s.CAFile = s.Write(t, "site.crt", string(signed.PEM))
 	for _, address := range []string{Address, Address6} {
-		servers.Site(t, net.JoinHostPort(address, "80"), s.serve)
-		secure := servers.Unstarted(t, net.JoinHostPort(address, "443"), s.serve)
-		secure.TLS = signed.Config()
-		secure.StartTLS()
+		for plain, secure := range map[string]string{"80": "443", "8080": "8443", "9080": "9443"} {
+			servers.Site(t, net.JoinHostPort(address, plain), s.serve)
+			server := servers.Unstarted(t, net.JoinHostPort(address, secure), s.serve)
+			server.TLS = signed.Config()
+			server.StartTLS()
+		}
 	}
 
 	proxy := servers.Listen(t, servers.AnyPort)
 	servers.Proxy(t, proxy, forwardproxy.Config{Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+		if strings.HasSuffix(address, ":9443") {
+			return nil, forwardproxy.ErrDestinationRefused
+		}
 		return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(Exit)}}).DialContext(ctx, "tcp4", address)
 	}})
 	s.Flags = []string{

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
-	"time"
+	"strings"
 
-	"golang.org/x/time/rate"
-
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/catch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
@@ -19,45 +18,80 @@ import (
 const mayNeedAllowDirect = "epx: the command has failed before its first request; " +
 	"if it uses sudo, a snap or Chrome's setuid sandbox, pass --allow-direct"
 
-// openCatcher returns nil unless this process catches the command's direct connections. If no outer
-// run does so either, it tells the user what that means.
-func (l launch) openCatcher(ctx context.Context, e through.Environment) (_ *catch.Catcher, isCaught bool) {
-	if !l.allowDirect {
-		catcher, err := l.tryCatching(ctx, e)
-		isNested := errors.Is(err, catch.ErrSupervised) && os.Getenv("EGRESS_GATEWAY") != ""
-		if err == nil || isNested {
-			return catcher, true
-		}
-		fmt.Fprintf(l.Notes, "epx: this run cannot catch connections that bypass the proxy variables, because %s; "+
-			"--allow-direct hides this line\n", output.Printable(err.Error(), ""))
-	}
-
-	if notice := through.NodeNotice(ctx, l.command[0]); notice != "" {
-		fmt.Fprintln(l.Notes, "epx:", notice)
-	}
-	return nil, false
+// supervision is what stands between this process and the command.
+type supervision struct {
+	// supervisor is nil if the system allows none, or if it would not catch and this process need not stay.
+	supervisor *supervisor.Supervisor
+	// isCaught says that the supervisor or an outer run catches the command's direct connections.
+	isCaught bool
+	// obstacle says why they are not caught without --allow-direct. It is an exit.Silent if a signal has
+	// ended the run.
+	obstacle error
 }
 
-func (l launch) tryCatching(ctx context.Context, e through.Environment) (*catch.Catcher, error) {
-	if err := catch.CheckCommand(l.command[0]); err != nil {
-		return nil, err
+// newSupervision takes as long as a start of this program. Its result must be closed.
+func (o *Options) newSupervision(mustStay bool) supervision {
+	s := supervision{isCaught: catch.IsCaught()}
+	catches := !o.allowDirect && !s.isCaught
+	if catches {
+		s.obstacle = catch.CheckCommand(o.command[0])
+		catches = s.obstacle == nil
 	}
-	return catch.Open(ctx, catch.Routes{
-		Gateway: l.gateway.URL,
-		Own:     slices.Concat(e.APIs, e.Direct, []string{e.Proxy, l.gateway.Public.String()}),
-		NoProxy: e.NoProxy,
-	}, noteCatchFailure(l.Notes))
+	if !catches && !mustStay {
+		return s
+	}
+
+	var err error
+	if s.supervisor, err = supervisor.Spawn(o.Streams, catches); err == nil {
+		err = s.supervisor.CannotCatch
+	}
+	if catches || exit.IsSilent(err) {
+		s.isCaught, s.obstacle = err == nil, err
+	}
+	return s
 }
 
-// noteCatchFailure is like notePortFailure.
-func noteCatchFailure(notes io.Writer) func(error) {
-	hidden, failed := rate.Sometimes{First: 1}, rate.Sometimes{Interval: time.Minute}
-	return func(err error) {
-		kind := &failed
-		if errors.Is(err, catch.ErrHidden) {
-			kind = &hidden
-		}
-		kind.Do(func() { fmt.Fprintln(notes, "epx:", output.Printable(err.Error(), "")) })
+func (s supervision) close() {
+	if s.supervisor != nil {
+		s.supervisor.Close()
+	}
+}
+
+// explainUncaught tells the user what it means that the command's connections are not caught.
+func (o *Options) explainUncaught(ctx context.Context, obstacle error) {
+	if obstacle != nil {
+		o.say(fmt.Sprintf("this run cannot catch connections that bypass the proxy variables, because %s; "+
+			"--allow-direct hides this line", obstacle))
+	}
+	if notice := through.NodeNotice(ctx, o.command[0]); notice != "" {
+		o.say(notice)
+	}
+}
+
+// routes says where the caught connections of a command with this environment go.
+func (l launch) routes(e through.Environment) catch.Routes {
+	return catch.Routes{
+		Gateways: []string{e.Proxy, e.OwnPort, l.gateway.URL.String(), l.gateway.Public.String()},
+		APIs:     slices.Concat(e.APIs, e.Direct),
+		NoProxy:  e.NoProxy,
+	}
+}
+
+// describeProcesses says what has escaped the gateway, apart from hidden processes, of which the
+// supervisor has told already.
+func describeProcesses(notes io.Writer, r supervisor.Result) {
+	if r.CutShort != "" {
+		fmt.Fprintln(notes, "epx: the crawl is incomplete, because", output.Printable(r.CutShort, ""))
+	}
+
+	var direct []string
+	for _, c := range r.Direct {
+		direct = append(direct, fmt.Sprintf("%s (%s)", c.Address, c.Program))
+	}
+	if len(direct) > 0 {
+		fmt.Fprintf(notes, "epx: the command has connected directly from this host's address to %s; "+
+			"for a site, make the client obey the proxy variables, and for your own service, list its address in NO_PROXY to hide this line\n",
+			output.Printable(strings.Join(direct, ", "), ""))
 	}
 }
 

@@ -123,7 +123,7 @@ func (o *Options) publish(ctx context.Context, d *summary.Document, failure erro
 	}
 
 	o.job.end(d)
-	if err := o.notifyFailure(lasting, d); err != nil {
+	if err := o.notifyTrouble(lasting, d); err != nil {
 		note("warning: could not post to --notify-url: " + err.Error())
 	}
 

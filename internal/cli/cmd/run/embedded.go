@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -22,9 +23,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/catch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/runrecord"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
@@ -66,6 +69,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 		return err
 	}
 
+	catch.AnnounceGateway()
 	w := newWatch()
 	run := runs.New(w.losses)
 	run.KeepsRejections = o.job != nil
@@ -73,11 +77,21 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 		run.IsCrawled = w.losses.IsCrawled
 	}
 	token := rand.Text()
-	instance, in, err := o.startEmbedded(ctx, token, egressgateway.Hooks{
-		OnEvent:        w.monitor.Observe,
-		ClientStopping: w.stopping,
-		Run:            run,
-	})
+	// The supervisor starts while the proxies are probed.
+	l := launch{Options: o, watch: w, awaitSupervision: sync.OnceValue(func() supervision { return o.newSupervision(true) })}
+	go l.awaitSupervision()
+	defer func() { l.awaitSupervision().close() }()
+
+	hooks := egressgateway.Hooks{OnEvent: w.monitor.Observe, ClientStopping: w.stopping, Run: run}
+	if o.wantsOwnPort() {
+		port, err := through.ListenOwnPort(ctx)
+		if err != nil {
+			return err
+		}
+		defer port.Close() //nolint:errcheck // the gateway closes it too
+		l.ownPort, hooks.OwnPort = port, port
+	}
+	instance, in, err := o.startEmbedded(ctx, token, hooks)
 	if err != nil {
 		return err
 	}
@@ -96,8 +110,6 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	record := o.publishRecord(instance, token)
 	defer func() { record.End(runrecord.Ending{Outcome: string(d.Outcome), Messages: d.Messages}) }()
-
-	l := launch{Options: o, stays: true, orders: w.orders}
 
 	countProxies := func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) }
 	from := source{
@@ -125,6 +137,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	}
 
 	var notes strings.Builder
+	w.summarizeProcesses(&notes, d)
 	if failure := o.summarize(context.WithoutCancel(ctx), &notes, d, in, instance, w); failure != nil {
 		fmt.Fprintln(&notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
 )
 
-// environment says how the command is to use the gateway, or its local port if that is open.
+// environment says how the command is to use the gateway without a local port.
 func (l launch) environment() through.Environment {
 	api := l.gateway.API
 	e := through.Environment{
@@ -22,15 +22,13 @@ func (l launch) environment() through.Environment {
 		APIs:    []string{os.Getenv("EGRESS_API")},
 		Site:    api.DemoSite,
 		NoProxy: []string{os.Getenv("no_proxy"), os.Getenv("NO_PROXY")},
+		// The crawler's helpers are there, such as Splash or Selenium's driver.
+		Direct: []string{"http://localhost"},
 	}
 	if api.Forwarded == nil {
 		e.APIs = append(e.APIs, api.Endpoints...)
 	} else {
 		e.Direct = append(e.Direct, api.Endpoints...)
-	}
-
-	if l.forward { // Selenium would otherwise send its commands for the browser to the gateway.
-		e.Direct = append(e.Direct, "http://localhost")
 	}
 	return e
 }
@@ -61,7 +59,7 @@ func (l launch) setVariables(e through.Environment, port *through.Port, isCaught
 	var err error
 	switch {
 	case l.forward:
-		err = errors.Join(l.setChromiumArgs(), l.setJavaOptions(port.Address))
+		err = errors.Join(l.setChromiumArgs(e.Proxy), l.setJavaOptions(port.Address))
 	case isCaught && l.route.Inspected():
 		err = l.setJavaOptions(netip.AddrPort{})
 	}
@@ -71,8 +69,7 @@ func (l launch) setVariables(e through.Environment, port *through.Port, isCaught
 	return unsetAdministratorVariables()
 }
 
-func (l launch) setChromiumArgs() error {
-	proxy := l.gateway.URL.String()
+func (l launch) setChromiumArgs(proxy string) error {
 	args := through.ChromiumArgs(proxy, nil)
 	if l.route.Inspected() {
 		// setTrustVariables has accepted the source of this CA.

@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
@@ -159,10 +160,11 @@ func (r *jobRun) end(d *summary.Document) {
 	r.warn("cannot save the summary", r.Save(d))
 }
 
-// notifyFailure posts to --notify-url unless the run has succeeded. The message has no URL and no text
-// of a site or a vendor, because a chat has more readers than the summary.
-func (o *Options) notifyFailure(ctx context.Context, d *summary.Document) error {
-	if o.unattended.webhook == nil || d.Outcome == summary.Succeeded && d.ExitCode == 0 {
+// notifyTrouble posts to --notify-url if the run has failed, or may have shown sites this host's address.
+// The message has no URL and no text of a site or a vendor, because a chat has more readers than the summary.
+func (o *Options) notifyTrouble(ctx context.Context, d *summary.Document) error {
+	hasFailed := d.Outcome != summary.Succeeded || d.ExitCode != 0
+	if o.unattended.webhook == nil || !hasFailed && len(d.UncaughtProcesses) == 0 {
 		return nil
 	}
 
@@ -170,7 +172,10 @@ func (o *Options) notifyFailure(ctx context.Context, d *summary.Document) error 
 	if d.Job.Name != "" {
 		subject = "The job " + d.Job.Name
 	}
-	text := fmt.Sprintf("%s has failed with the outcome %s and exit code %d", subject, d.Outcome, d.ExitCode)
+	text := subject + " has succeeded"
+	if hasFailed {
+		text = fmt.Sprintf("%s has failed with the outcome %s and exit code %d", subject, d.Outcome, d.ExitCode)
+	}
 	switch {
 	case d.CommandExitCode == nil && d.ExitCode == exit.JobRunning:
 		text += ", because its previous run has not ended"
@@ -180,6 +185,9 @@ func (o *Options) notifyFailure(ctx context.Context, d *summary.Document) error 
 	default:
 		text += fmt.Sprintf("; %d pages, %d lost, %d rejections, %s, a cost of %s",
 			d.Counts.Pages, d.Lost.Count, d.Counts.Rejections, d.Took().Round(time.Second), d.BriefCost())
+	}
+	if len(d.UncaughtProcesses) > 0 {
+		text += "; " + output.Printable(supervisor.DescribeHidden(d.UncaughtProcesses), "")
 	}
 	host, _ := os.Hostname() // It only helps to tell senders apart.
 	return o.unattended.webhook.Send(ctx, host, text)

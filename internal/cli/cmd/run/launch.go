@@ -4,13 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/url"
 	"os"
-	"os/exec"
 	"time"
-
-	"golang.org/x/time/rate"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/monitor"
@@ -18,11 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/catch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/localpeer"
 )
 
 // launch is one command of epx run.
@@ -30,10 +26,12 @@ type launch struct {
 	*Options
 	// gateway is nil until it has been found.
 	gateway *route.Gateway
-	// stays says that this process has a monitor, and so must outlive the command.
-	stays bool
-	// orders has signals for a command that this process outlives. It can be nil.
-	orders <-chan os.Signal
+	// watch is nil unless the run has a summary, for which this process must outlive the command.
+	watch *watch
+	// awaitSupervision, unless it is nil, returns a supervision that was begun ahead.
+	awaitSupervision func() supervision
+	// ownPort is nil unless the gateway is in this process, on Linux.
+	ownPort *through.OwnPort
 	// logins, unless it is nil, puts the command behind a local port, and watches the logins there.
 	logins *through.LoginWatcher
 }
@@ -72,47 +70,62 @@ func (l launch) start(ctx context.Context, in *factory.Installation) (err error)
 }
 
 // run runs the command, behind the local ports that it needs. They stay open until ctx ends.
-func (l launch) run(ctx context.Context) (err error) {
-	var port *through.Port
-	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
-	if l.forward || l.logins != nil || l.gateway.InCluster() || l.gateway.URL.Scheme == "https" {
-		if port, err = l.openPort(ctx); err != nil {
-			return err
-		}
-	}
-
+func (l launch) run(ctx context.Context) error {
 	environment := l.environment()
 	hasAPIPort, err := l.openAPIPort(ctx, &environment)
 	if err != nil {
 		return err
 	}
-	catcher, isCaught := l.openCatcher(ctx, environment)
-	if err := l.setVariables(environment, port, isCaught); err != nil {
+
+	mustStay := l.watch != nil || l.route.Inspected() || l.needsPort() || hasAPIPort
+	var s supervision
+	if l.awaitSupervision != nil {
+		s = l.awaitSupervision()
+	} else {
+		s = l.newSupervision(mustStay)
+	}
+	defer s.close()
+	if exit.IsSilent(s.obstacle) {
+		return s.obstacle
+	} else if !s.isCaught {
+		l.explainUncaught(ctx, s.obstacle)
+	}
+
+	stays := mustStay || s.isCaught && s.supervisor != nil
+	ports, err := l.openPorts(ctx, &environment, stays)
+	if err != nil {
+		return err
+	}
+	if err := l.setVariables(environment, ports.plain, s.isCaught); err != nil {
 		return err
 	}
 
-	isNeeded := l.stays || l.route.Inspected() || port != nil || hasAPIPort || catcher != nil
-	if !isNeeded {
+	if !stays {
+		s.close()
 		return child.Run(l.Streams, l.command, false)
 	}
-	return l.supervise(port, catcher)
+	return l.supervise(s.supervisor, l.routes(environment), ports, s.isCaught)
 }
 
-// supervise runs the command beside this process. port and catcher can be nil.
-func (l launch) supervise(port *through.Port, catcher *catch.Catcher) error {
-	if port != nil && !l.stays {
+// supervise runs the command beside this process. s can be nil.
+func (l launch) supervise(s *supervisor.Supervisor, routes catch.Routes, ports ports, isCaught bool) error {
+	var orders <-chan os.Signal
+	if l.watch != nil {
+		orders = l.watch.orders
+		l.watch.isCaught.Store(isCaught)
+	} else if ports.plain != nil && !isCaught {
 		defer time.AfterFunc(monitor.SilenceNotice, func() {
-			if !port.Used() {
-				fmt.Fprintln(l.Notes, "epx:", monitor.SilenceHint)
+			if !ports.used() {
+				l.say(monitor.SilenceHint)
 			}
 		}).Stop()
 	}
 
-	start := (*exec.Cmd).Start
-	if catcher != nil {
-		start = catcher.Start
+	start := child.AsChild(l.Streams)
+	if s != nil {
+		start = s.Starter(supervisor.Options{Routes: routes, Patience: runs.StoppingTime, Say: l.say, Stopping: l.watch.noteStop})
 	}
-	err := child.Supervise(l.Streams, l.command, l.orders, start)
+	err := child.Supervise(l.command, orders, start)
 	if l.logins != nil {
 		l.logins.AwaitDials()
 	}
@@ -120,54 +133,24 @@ func (l launch) supervise(port *through.Port, catcher *catch.Catcher) error {
 		return err
 	}
 
-	summarySaysSo := l.stays
-	if port != nil && !port.Used() && !summarySaysSo {
-		fmt.Fprintln(l.Notes, unusedGateway)
+	var result supervisor.Result
+	if s != nil {
+		result = s.Result()
 	}
-	if catcher != nil && !catcher.Used() && hasFailedByItself(err) {
+	if isCaught && !result.HasCrawled && !catch.IsCaught() && hasFailedByItself(err) {
 		fmt.Fprintln(l.Notes, mayNeedAllowDirect)
 	}
+	if l.watch != nil {
+		l.watch.processes = result // The summary says the rest.
+		return err
+	}
+
+	if ports.plain != nil && !ports.used() && !result.HasCrawled {
+		fmt.Fprintln(l.Notes, unusedGateway)
+	}
+	describeProcesses(l.Notes, result)
 	return err
 }
 
-// openPort opens a local port until ctx ends, and makes it the gateway's URL.
-func (l launch) openPort(ctx context.Context) (*through.Port, error) {
-	dial, err := l.gateway.Dialer(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	local := &url.URL{Scheme: "http", User: l.gateway.URL.User}
-	var added *url.Userinfo
-	if l.forward {
-		added, local.User = local.User, nil
-	}
-
-	dial = through.AwaitRestart(dial, l.gateway.Access.Credentials)
-	if l.logins != nil {
-		dial = l.logins.Watch(dial)
-	}
-
-	port, err := through.OpenPort(ctx, dial, added, notePortFailure(l.Notes))
-	if err != nil {
-		return nil, err
-	}
-
-	local.Host = port.Address.String()
-	l.gateway.URL = local
-	return port, nil
-}
-
-// notePortFailure returns what a local port calls when it rejects a client or cannot reach the
-// gateway. Every connection of a crawler then fails, so it writes each note at most once a minute.
-func notePortFailure(notes io.Writer) func(error) {
-	unreachable, rejected := rate.Sometimes{Interval: time.Minute}, rate.Sometimes{Interval: time.Minute}
-	return func(err error) {
-		cause := output.Printable(err.Error(), "")
-		if errors.Is(err, localpeer.ErrStranger) {
-			rejected.Do(func() { fmt.Fprintln(notes, "epx: rejected a connection:", cause) })
-			return
-		}
-		unreachable.Do(func() { fmt.Fprintln(notes, "epx: the gateway is not reachable:", cause) })
-	}
-}
+// say prints a line that can have text from outside.
+func (o *Options) say(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) }

@@ -103,7 +103,7 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 	})
 
 	logins := portLogins{w: w}
-	l := launch{Options: o, gateway: g, stays: true, orders: w.orders}
+	l := launch{Options: o, gateway: g, watch: w}
 	if o.isUnattended() { // Only an unattended run needs its failed logins, whose local port slows each request.
 		l.logins = &through.LoginWatcher{Observe: logins.observe}
 	}
@@ -124,6 +124,7 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 			runs.MemberWord + "… that EGRESS_GATEWAY has")
 	}
 	var notes strings.Builder
+	w.summarizeProcesses(&notes, d)
 	if incomplete != nil {
 		d.Incomplete = true
 		fmt.Fprintln(&notes, "epx: the summary lacks some requests:", output.Printable(incomplete.Error(), ""))

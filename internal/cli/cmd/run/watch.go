@@ -3,7 +3,7 @@ package run
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -14,8 +14,10 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/monitor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
@@ -40,6 +42,10 @@ type watch struct {
 	rejected chan struct{}
 	// revoked says that the gateway no longer accepts the run's own credentials.
 	revoked atomic.Bool
+	// isCaught says that the command's direct connections are caught.
+	isCaught atomic.Bool
+	// processes is set once the command has ended.
+	processes supervisor.Result
 }
 
 func newWatch() *watch {
@@ -50,6 +56,23 @@ func (w *watch) noteRejection() {
 	select {
 	case w.rejected <- struct{}{}:
 	default:
+	}
+}
+
+// noteStop says that the command's processes are being told to stop. w can be nil.
+func (w *watch) noteStop() {
+	if w != nil {
+		w.signaled.Store(new(time.Now()))
+	}
+}
+
+// summarizeProcesses adds what has escaped the gateway to the summary.
+func (w *watch) summarizeProcesses(notes io.Writer, d *summary.Document) {
+	d.Incomplete = w.processes.CutShort != ""
+	d.DirectConnections, d.UncaughtProcesses = w.processes.Direct, w.processes.Hidden
+	describeProcesses(notes, w.processes)
+	if len(d.UncaughtProcesses) > 0 {
+		d.AddMessages(output.Printable(supervisor.DescribeHidden(d.UncaughtProcesses), ""))
 	}
 }
 
@@ -94,6 +117,7 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 		CountProxies:     from.countProxies,
 		MissingCountries: from.missingCountries,
 		State:            from.scope.State,
+		IsCaught:         w.isCaught.Load,
 		WasSignaled:      func() bool { return w.signaled.Load() != nil },
 		WorkingProxies:   func(ctx context.Context) int { return countWorking(ctx, from.api, o.route.Attributes) },
 		IsPaced: func(ctx context.Context) bool {
@@ -112,7 +136,7 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 			return monitor.ObstaclesOf(activityIn(ctx, from.scope, from.api))
 		},
 		GiveUp: monitor.GiveUp{After: o.unattended.giveUpAfter, Progress: progress, Stop: func() { go w.giveUp(ctx) }},
-		Say:    func(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) },
+		Say:    o.say,
 	})
 
 	return func() {
@@ -169,7 +193,7 @@ func (w *watch) noteSignals() (stop func()) {
 	var noting sync.WaitGroup
 	noting.Go(func() {
 		for s := range signals {
-			w.signaled.Store(new(time.Now()))
+			w.noteStop()
 			number, _ := s.(syscall.Signal)
 			w.interruption = cmp.Or(w.interruption, number)
 		}

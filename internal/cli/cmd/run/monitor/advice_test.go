@@ -15,10 +15,10 @@ import (
 // crawler describes a run of ten minutes.
 type crawler struct {
 	// requestsAt returns how many requests it sends in that second.
-	requestsAt             func(second int) int
-	state                  runs.State
-	proxies                int
-	paced, quiet, signaled bool
+	requestsAt                     func(second int) int
+	state                          runs.State
+	proxies                        int
+	paced, quiet, signaled, caught bool
 }
 
 // adviceFor returns the lines of the run, each after the time at which it was printed.
@@ -33,6 +33,7 @@ func adviceFor(t *testing.T, c crawler) string {
 			State:          func() runs.State { return c.state },
 			WorkingProxies: func(context.Context) int { return c.proxies },
 			IsPaced:        func(context.Context) bool { return c.paced },
+			IsCaught:       func() bool { return c.caught },
 			WasSignaled:    func() bool { return c.signaled },
 			NeedsSession:   func(context.Context) string { return "" },
 		})
@@ -69,6 +70,7 @@ func TestMonitor_AdvisesOnTheCrawlersSettingsOnceAndEarly(t *testing.T) {
 	}{
 		"direct connections":    {crawler{requestsAt: between(0, 0, 0), quiet: true}, direct},
 		"a late and slow start": {crawler{requestsAt: between(60, 600, 1), proxies: 20}, direct},
+		"a late start, caught":  {crawler{requestsAt: between(60, 600, 20), caught: true}, ``},
 		"a new Scrapy project": {
 			crawler{requestsAt: slow, proxies: 20},
 			`18s .* only 15 requests in 15s.* 20 proxies .*DOWNLOAD_DELAY=0 .*CONCURRENT_REQUESTS_PER_DOMAIN=16`,

@@ -35,6 +35,8 @@ type Options struct {
 	// IsPaced reports whether the gateway limits the rate of the run's sites, or holds their
 	// requests back.
 	IsPaced func(context.Context) bool
+	// IsCaught reports whether the command's direct connections are caught.
+	IsCaught func() bool
 	// WasSignaled reports whether the command has ever been told to stop.
 	WasSignaled func() bool
 	// WhyWaiting returns "" if the gateway holds no request back.

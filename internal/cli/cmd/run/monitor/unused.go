@@ -44,7 +44,7 @@ func (u *unusedProxies) poll(ctx context.Context, c *counts, o *Options) {
 	case u.settled:
 	case *c == counts{}:
 		u.silent += pollInterval
-		if u.silent >= SilenceNotice {
+		if u.silent >= SilenceNotice && !o.IsCaught() {
 			u.settled = true
 			o.Say(SilenceHint)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -51,7 +52,8 @@ type Document struct {
 	Inspected       bool      `json:"inspected"`
 	// Job is zero without --job.
 	Job Job `json:"job,omitzero"`
-	// Incomplete says that a shared gateway has not reported all requests of the run.
+	// Incomplete says that a shared gateway has not reported all requests of the run, or that a crawler
+	// which had outlived the command was stopped.
 	Incomplete bool   `json:"incomplete"`
 	Counts     Counts `json:"counts"`
 	// Cost is an exact decimal number.
@@ -62,6 +64,9 @@ type Document struct {
 	// Learned has the rates that sites have confirmed during the run, and the proxies that they have
 	// refused.
 	Learned []client.RememberedSite `json:"learned,omitempty"`
+	// DirectConnections and UncaughtProcesses are as in supervisor.Result.
+	DirectConnections []supervisor.DirectConnection `json:"directConnections,omitempty"`
+	UncaughtProcesses []supervisor.Process          `json:"uncaughtProcesses,omitempty"`
 	// Messages are the lines of the summary for people.
 	Messages []string      `json:"messages"`
 	Lost     losses.Report `json:"lost"`
