@@ -26,6 +26,7 @@ linters:
     - ineffassign   # assignments that have no effect
     - makezero      # appends to a slice that was made with a length
     - misspell      # misspelled words, which a search would miss
+    - modernize     # code that a newer feature of Go or its library simplifies; go fix rewrites most of it
     - nilerr        # returning nil after an error
     - noctx         # requests without a context
     - nolintlint    # nolint comments without a linter and a reason

@@ -52,7 +52,7 @@ func kube(t *testing.T) client.Client {
 // newNamespace returns a namespace of the test's own, so that tests can run twice on one control plane.
 func newNamespace(t *testing.T) string {
 	t.Helper()
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "validation-"}}
+	ns := &corev1.Namespace{GenerateName: "validation-"}
 	if err := kube(t).Create(t.Context(), ns); err != nil {
 		t.Fatalf("creating a namespace: %v", err)
 	}

@@ -2,6 +2,7 @@ package v1alpha1_test
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -19,9 +20,7 @@ func pool(t *testing.T, fields string) object {
 	if err := yaml.Unmarshal([]byte("{"+fields+"}"), &changed); err != nil {
 		t.Fatal(err)
 	}
-	for k, v := range changed {
-		spec[k] = v
-	}
+	maps.Copy(spec, changed)
 	return build(spec, []edit{top("kind", v1alpha1.KindProxyPool)})
 }
 

@@ -71,7 +71,7 @@ func applyRemovesSecretKeys(u *user) {
 		u.t.Fatal(err)
 	}
 
-	stored := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: n.namespace, Name: "login"}}
+	stored := &corev1.Secret{Namespace: n.namespace, Name: "login"}
 	wantKeys := func(want ...string) {
 		u.t.Helper()
 		var now corev1.Secret

@@ -54,22 +54,20 @@ func logsOfPods(u *user) {
 	server := httptest.NewTLSServer(&kubelet{reads: map[string]int{}})
 	defer server.Close()
 	ctx, core := u.t.Context(), typedcorev1.NewForConfigOrDie(u.kubeConfig())
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}
+	node := &corev1.Node{Name: "node"}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(server.Listener.Addr().(*net.TCPAddr).Port)
 	if _, err := core.Nodes().Create(ctx, node, metav1.CreateOptions{}); err != nil {
 		u.t.Fatal(err)
 	}
 	if _, err := core.ServiceAccounts("default").Create(ctx,
-		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+		&corev1.ServiceAccount{Name: "default"},
 		metav1.CreateOptions{}); err != nil {
 		u.t.Fatal(err)
 	}
 	createPod := func(name, program string) {
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Name: name, Labels: map[string]string{"app.kubernetes.io/name": "egress-proxies-" + program},
-			},
+			Name: name, Labels: map[string]string{"app.kubernetes.io/name": "egress-proxies-" + program},
 			Spec: corev1.PodSpec{
 				NodeName:   node.Name,
 				Containers: []corev1.Container{{Name: "sidecar", Image: "none"}, {Name: program, Image: "none"}},

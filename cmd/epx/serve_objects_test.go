@@ -240,7 +240,7 @@ func TestServe_ChangesAtOnceLoseNone(t *testing.T) {
 	u := newUser(t)
 	u.serveDemo()
 	var commands sync.WaitGroup
-	for _, name := range strings.Fields("a b c d e f") {
+	for name := range strings.FieldsSeq("a b c d e f") {
 		commands.Go(func() { u.expect(0, "Created", "create", "budget", name, "--limit=1G/day") })
 	}
 

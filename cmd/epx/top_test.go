@@ -57,7 +57,7 @@ func newActivityAPI(t *testing.T) (*activityAPI, *user) {
 
 func (a *activityAPI) add(host, proxy string, totals usage.Totals) {
 	recent := usage.Recent{
-		Figures: usage.Figures{Totals: totals, LatencyMillis: 120 * totals.Results.OK}, Rule: "status 403",
+		Totals: totals, LatencyMillis: 120 * totals.Results.OK, Rule: "status 403",
 	}
 	a.activity.Add(&usage.Traffic{
 		Principal: "team", Host: host, Proxy: "default/" + proxy, Group: "default/pool/own", Recent: recent,

@@ -50,7 +50,7 @@ func TestEveryMemberSaysSomething(t *testing.T) {
 	delete(all, rulesPage) // It has no members, and a test of its own.
 	rows := 0
 	for name, text := range all {
-		for _, line := range strings.Split(text, "\n") {
+		for line := range strings.SplitSeq(text, "\n") {
 			if !strings.HasPrefix(line, "| `") {
 				continue
 			}

@@ -58,11 +58,9 @@ func startMocks(ctx context.Context) (*mocks, error) {
 	m.dead = fmt.Sprint("127.0.0.1:", port)
 
 	m.pool, err = flakyproxy.Start(ctx, flakyproxy.Options{
-		Profile: flakyproxy.Profile{
-			Entries:         workingProxies,
-			RoundTripMillis: flakyproxy.Datacenter().RoundTripMillis,
-			Faults:          flakyproxy.Faults{Refused: refusedShare, CutPerMB: cutShare * 1e6 / pageBytes},
-		},
+		Entries:         workingProxies,
+		RoundTripMillis: flakyproxy.Datacenter().RoundTripMillis,
+		Refused:         refusedShare, CutPerMB: cutShare * 1e6 / pageBytes,
 		Site: listener.Addr().String(),
 		Dial: m.site.dial,
 		// Every name leads to the site, so nothing is looked up.

@@ -72,7 +72,7 @@ func kindsOfProblem() []problem {
 	}
 
 	cloud := func(status v1alpha1.ProviderHealthStatus) func(*fakeHost) {
-		return creates(&v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}, Status: status})
+		return creates(&v1alpha1.ProviderHealth{Name: "cloud", Status: status})
 	}
 	refused := fleet.Verdict{Health: fleet.Unhealthy, Message: "refused"}
 	const site, proxies, pools = "/sites/shop.example", "/proxies?sort=-state", "/pools?pool=default%2Feu"
@@ -163,7 +163,7 @@ func kindsOfProblem() []problem {
 						Conditions: condition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason),
 					}
 					creates(&v1alpha1.Proxy{
-						ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Status: status,
+						Namespace: "default", Name: name, Status: status,
 					})(h)
 				}
 			}},

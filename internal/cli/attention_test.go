@@ -25,7 +25,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -39,8 +38,8 @@ type views struct {
 
 func (v views) factory(line string, out io.Writer) *factory.Factory {
 	return &factory.Factory{
-		Program:  factory.NewProgram("linux", strings.Fields("epx "+line)),
-		Streams:  output.Streams{Out: out, Notes: io.Discard},
+		Program: factory.NewProgram("linux", strings.Fields("epx "+line)),
+		Out:     out, Notes: io.Discard,
 		FakeKube: v.cluster,
 	}
 }

@@ -21,9 +21,7 @@ func underBudget(
 ) (kube.Client, *v1alpha1.Proxy) {
 	healthy.Type = v1alpha1.ConditionHealthy
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "ns", Name: "acme", Labels: map[string]string{v1alpha1.LabelPool: "own"},
-		},
+		Namespace: "ns", Name: "acme", Labels: map[string]string{v1alpha1.LabelPool: "own"},
 		Spec: v1alpha1.ProxySpec{
 			Attributes: map[string]v1alpha1.AttributeValue{"source": "acme"},
 			Auth:       &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "acme-auth"}},
@@ -36,7 +34,7 @@ func underBudget(
 	}
 
 	b := &v1alpha1.Budget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "daily"}, Spec: spec,
+		Namespace: "ns", Name: "daily", Spec: spec,
 		Status: v1alpha1.BudgetStatus{
 			Conditions: []metav1.Condition{{Type: v1alpha1.BudgetConditionExhausted, Status: exhausted}},
 		},

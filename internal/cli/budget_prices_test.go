@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kuberuntime "k8s.io/apimachinery/pkg/runtime"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -24,7 +23,7 @@ func TestCreateBudget_RefusesACostThatCannotHold(t *testing.T) {
 		"vms":    {v1alpha1.ProxyPoolSpec{Replicas: new(int32(10))}, &v1alpha1.Price{PerHour: "0.125"}},
 		"scaled": {v1alpha1.ProxyPoolSpec{Autoscaling: &v1alpha1.Autoscaling{MinReplicas: 2, MaxReplicas: 9}}, &v1alpha1.Price{PerHour: "0.25", PerGB: "1"}},
 	} {
-		pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: spec.size}
+		pool := &v1alpha1.ProxyPool{Namespace: "default", Name: name, Spec: spec.size}
 		pool.Spec.Template.Spec.Price = spec.price
 		if err := c.Create(t.Context(), pool); err != nil {
 			t.Fatal(err)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
@@ -28,7 +27,7 @@ func TestConsole_ServesUntilItIsStoppedAndKeepsItsCookieFromOtherPorts(t *testin
 		defer out.Close()
 		code <- execute(ctx, &factory.Factory{
 			Program: factory.NewProgram("linux", strings.Fields("epx console --read-only -o json")),
-			Streams: output.Streams{Out: out, Notes: t.Output()},
+			Out:     out, Notes: t.Output(),
 		})
 	}()
 

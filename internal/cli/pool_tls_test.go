@@ -14,7 +14,7 @@ import (
 // clusterWithCloud is fakeCluster with a second provider, named cloud.
 func clusterWithCloud(t *testing.T) kube.Client {
 	c := fakeCluster(t)
-	cloud := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}}
+	cloud := &v1alpha1.ProviderHealth{Name: "cloud"}
 	cloud.Status.Type = "hetzner"
 	if err := c.Create(t.Context(), cloud); err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestCreatePool_EncryptsWhereTheTemplateCan(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := c.Get(t.Context(), kube.ObjectKey{Namespace: "default", Name: s.name + "-tls"},
-			&metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}})
+			&metav1.PartialObjectMetadata{APIVersion: "v1", Kind: "Secret"})
 		if tls := pool.Spec.Template.Spec.TLS; (tls != nil) != s.encrypted || (err == nil) != s.encrypted {
 			t.Errorf("%s: spec.tls is %v, and reading its Secret gives %v; want TLS to be %t",
 				s.name, tls, err, s.encrypted)

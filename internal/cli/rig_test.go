@@ -17,7 +17,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -26,7 +25,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
@@ -169,7 +167,7 @@ func fakeCluster(t *testing.T) kube.Client {
 	if err := errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	own := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: "own"}}
+	own := &v1alpha1.ProviderHealth{Name: "own"}
 	own.Status.Type = "local"
 	return fake.NewClientBuilder().WithScheme(scheme).WithObjects(own).Build()
 }
@@ -187,8 +185,8 @@ func runSteps(t *testing.T, c kube.Client, steps []step) {
 	for _, s := range steps {
 		var out, notes strings.Builder
 		code := execute(t.Context(), &factory.Factory{
-			Program:  factory.NewProgram("linux", strings.Fields("epx "+s.line)),
-			Streams:  output.Streams{In: strings.NewReader(""), Out: &out, Notes: &notes},
+			Program: factory.NewProgram("linux", strings.Fields("epx "+s.line)),
+			In:      strings.NewReader(""), Out: &out, Notes: &notes,
 			FakeKube: c,
 		})
 		if got := notes.String() + out.String(); code != s.code || !regexp.MustCompile(s.want).MatchString(got) {

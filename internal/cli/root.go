@@ -22,7 +22,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
@@ -43,7 +42,7 @@ func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 	code := execute(ctx, &factory.Factory{
 		Program: factory.NewProgram(runtime.GOOS, args),
-		Streams: output.Streams{In: stdin, Out: stdout, Notes: stderr},
+		In:      stdin, Out: stdout, Notes: stderr,
 	})
 	// A shell leaves its loop or script only if the command has died of the signal. It still shows
 	// the code 130.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 )
 
 func TestRoot_RejectsAWrongCommandLine(t *testing.T) {
@@ -65,7 +64,7 @@ func TestLaptop_ExplainsTheImageAndStaysAClient(t *testing.T) {
 		var out strings.Builder
 		code := execute(t.Context(), &factory.Factory{
 			Program: factory.NewProgram("darwin", strings.Fields("epx "+c.command)),
-			Streams: output.Streams{Out: &out, Notes: &out},
+			Out:     &out, Notes: &out,
 		})
 		if code != c.code || !strings.Contains(out.String(), c.says) {
 			t.Errorf("epx %s: code %d, %q; want %d, %q", c.command, code, &out, c.code, c.says)

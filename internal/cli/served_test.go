@@ -3,8 +3,6 @@ package cli
 import (
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/served"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
@@ -20,7 +18,7 @@ func FuzzStoredObjects_KeepTheTextOfARule(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, text string) {
 		text = string([]rune(text)) // JSON has only UTF-8.
-		s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "shop"}}
+		s := &v1alpha1.Site{Namespace: "default", Name: "shop"}
 		s.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindSite))
 		s.Spec = v1alpha1.SiteSpec{
 			Hosts: []v1alpha1.SiteHost{"shop.example"}, Expect: []v1alpha1.ExpectedText{{Text: text}},

@@ -13,7 +13,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/advice"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site/siteobject"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
@@ -93,8 +92,8 @@ func (c *siteFieldCheck) create(args ...string) *v1alpha1.Site {
 	c.Helper()
 	var out, notes bytes.Buffer
 	code := execute(c.Context(), &factory.Factory{
-		Program:  factory.NewProgram("linux", strings.Fields("epx create site -o json "+strings.Join(args, " "))),
-		Streams:  output.Streams{Out: &out, Notes: &notes},
+		Program: factory.NewProgram("linux", strings.Fields("epx create site -o json "+strings.Join(args, " "))),
+		Out:     &out, Notes: &notes,
 		FakeKube: c.cluster,
 	})
 

@@ -22,7 +22,7 @@ import (
 
 // serveStalledPool starts an API whose operator has a stalled pool, and reports those writes.
 func serveStalledPool(t *testing.T, writes ...server.RejectedWrite) {
-	stalled := v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "eu"}}
+	stalled := v1alpha1.ProxyPool{Namespace: "default", Name: "eu"}
 	stalled.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: "Broken",
 		Message: `proxies "eu-1" is forbidden: no finalizers`,

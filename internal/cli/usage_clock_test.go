@@ -34,7 +34,7 @@ func storeUsage(t *testing.T, path, site string, at time.Time) {
 		go func() { ended <- k.Start(ctx) }()
 		synctest.Wait()
 
-		archive.Add("default", site, "default/list", usage.Figures{Totals: usage.Totals{Connections: 1}})
+		archive.Add("default", site, "default/list", usage.Figures{Connections: 1})
 		stop()
 		if err := <-ended; err != nil {
 			t.Fatal(err)

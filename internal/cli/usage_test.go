@@ -25,20 +25,18 @@ func serveUsage(t *testing.T) *usage.Archive {
 func TestUsage_PrintsTheLargestCostFirst(t *testing.T) {
 	archive := serveUsage(t)
 	archive.Add("a", "easy.example", "ns/pool/own", usage.Figures{
-		Totals:      usage.Totals{Connections: 500, BytesDown: 999_999, Results: usage.Results{OK: 500, Tries: 500}},
+		Connections: 500, BytesDown: 999_999, Results: usage.Results{OK: 500, Tries: 500},
 		TrafficCost: 20,
 	})
 
 	archive.Add("a", "hard.example", "ns/source/acme", usage.Figures{
-		Totals: usage.Totals{
-			Connections: 400, BytesUp: 1e8, BytesDown: 2e8,
-			Results: usage.Results{OK: 300, Banned: 60, RateLimited: 40, Tries: 450, BlockedTries: 150},
-		},
+		Connections: 400, BytesUp: 1e8, BytesDown: 2e8,
+		Results:     usage.Results{OK: 300, Banned: 60, RateLimited: 40, Tries: 450, BlockedTries: 150},
 		TrafficCost: 2 * money.Unit, LatencyMillis: 9000,
 	})
 
 	archive.Add("a", "=tunnel\x1b[2J\n;=1", "ns/source/acme", usage.Figures{
-		Totals: usage.Totals{Connections: 1, BytesDown: 12}, HourlyCost: money.Unit / 2,
+		Connections: 1, BytesDown: 12, HourlyCost: money.Unit / 2,
 	})
 	for format, want := range map[string]string{
 		"": `SITE              REQUESTS   PAGES   BLOCKED   BYTES     COST      COST/1000   BLOCKED-TRIES   LATENCY
@@ -76,7 +74,7 @@ easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.0000000
 
 func costing(units money.Amount) usage.Figures {
 	return usage.Figures{
-		Totals:      usage.Totals{Connections: 1, BytesDown: 1000, Results: usage.Results{OK: 1}},
+		Connections: 1, BytesDown: 1000, Results: usage.Results{OK: 1},
 		TrafficCost: units * money.Unit,
 	}
 }
@@ -173,7 +171,7 @@ func TestUsage_ByHourShowsTheBlocksThatRetriesHaveHiddenAtOneSite(t *testing.T) 
 	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 23, 0, 0, 0, time.UTC))
 	archive := serveAPI(t, clock)
 	retried := usage.Figures{
-		Totals:        usage.Totals{Connections: 3, Results: usage.Results{OK: 3, Tries: 4, BlockedTries: 1}},
+		Connections: 3, Results: usage.Results{OK: 3, Tries: 4, BlockedTries: 1},
 		LatencyMillis: 4500,
 	}
 
@@ -243,7 +241,7 @@ func TestUsage_ComparesTheVendorsOfOneSite(t *testing.T) {
 	archive := serveUsage(t)
 	add := func(site, group string, pages, blocked int64) {
 		archive.Add("a", site, group, usage.Figures{
-			Totals:      usage.Totals{Connections: pages + blocked, Results: usage.Results{OK: pages, Banned: blocked}},
+			Connections: pages + blocked, Results: usage.Results{OK: pages, Banned: blocked},
 			TrafficCost: money.Amount(pages+blocked) * money.Unit / 100,
 		})
 	}

@@ -36,11 +36,11 @@ func (b *banCounter) observe(cd lease.Cooldown) {
 
 	b.usage.Add(cd.Principal, cd.Proxy.String(), cmp.Or(cd.Target, gatewayapi.Other), usage.Totals{Bans: 1})
 	p := b.fleet.Get(cd.Proxy)
-	ban := usage.Figures{Totals: usage.Totals{Bans: 1}}
+	ban := usage.Figures{Bans: 1}
 	b.archive.Add(cd.Principal, cd.Target, usage.GroupOf(p), ban)
 	b.activity.Add(&usage.Traffic{
 		Principal: cd.Principal, Host: cd.Target, Proxy: cd.Proxy.String(),
-		Group: usage.GroupOf(p), Through: p, Recent: usage.Recent{Figures: ban},
+		Group: usage.GroupOf(p), Through: p, Figures: ban,
 	})
 
 	if p != nil && p.Attributes[v1alpha1.AttributePool] != "" {

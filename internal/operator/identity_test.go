@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
@@ -61,7 +60,7 @@ func TestOwner_IsDerivedAsReleased(t *testing.T) {
 	fatal(t, yaml.UnmarshalStrict(data, &stored))
 	o, err := ParseFlags("--leader-election-namespace=default")
 	fatal(t, err)
-	system := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: stored.KubeSystemUID}}
+	system := &corev1.Namespace{Name: "kube-system", UID: stored.KubeSystemUID}
 	if got, err := owner(system, o); err != nil || got != stored.Owner {
 		t.Errorf("got %+v, %v, want %+v", got, err, stored.Owner)
 	}

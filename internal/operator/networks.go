@@ -13,7 +13,7 @@ func (o *Options) externalNetworks() ([]netip.Prefix, error) {
 	}
 
 	var out []netip.Prefix
-	for _, text := range strings.Split(o.externalAllow, ",") {
+	for text := range strings.SplitSeq(o.externalAllow, ",") {
 		p, err := netip.ParsePrefix(strings.TrimSpace(text))
 		if err != nil {
 			return nil, fmt.Errorf("--external-allow-cidrs=%q: %q is not a CIDR", o.externalAllow, text)

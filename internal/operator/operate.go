@@ -14,7 +14,6 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/utils/clock"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -34,7 +33,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/freshness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
@@ -140,7 +138,7 @@ func newManager(cfg *rest.Config, o *Options, informers *caches) (ctrl.Manager, 
 		Metrics:                 metricsserver.Options{BindAddress: "0"},
 		HealthProbeBindAddress:  "0",
 		PprofBindAddress:        o.pprofAddress,
-		GracefulShutdownTimeout: ptr.To(stopTimeout),
+		GracefulShutdownTimeout: new(stopTimeout),
 		// The manager's client never caches Secrets: those with the operator's labels have caches
 		// of their own.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}},
@@ -287,12 +285,10 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	}
 
 	a.pools = &pool.Reconciler{
-		Settings: pool.Settings{
-			ProvisioningTimeout: a.o.provisioningTimeout,
-			CooldownWindow:      a.o.cooldownWindow,
-			Installation:        a.owner.Installation,
-		},
-		Ledger: a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, HasProvider: a.managed, Overlap: guard,
+		ProvisioningTimeout: a.o.provisioningTimeout,
+		CooldownWindow:      a.o.cooldownWindow,
+		Installation:        a.owner.Installation,
+		Ledger:              a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, HasProvider: a.managed, Overlap: guard,
 		Leading:    func() bool { return a.managesInstances() && a.core.Ledger.Ready() },
 		WithinTerm: a.leadership.WithinTerm, ServerClock: a.serverClock,
 	}
@@ -332,7 +328,7 @@ func (a *app) serveAPI(m *metrics.Metrics, monitor *providerhealth.Monitor) erro
 		Token:      o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth,
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"),
 		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer),
-		Limits: listener.Limits{MaxConnections: o.maxConnections},
+		MaxConnections: o.maxConnections,
 	})
 	if err != nil {
 		return err

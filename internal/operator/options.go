@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -189,10 +190,8 @@ func (o *Options) validate() error {
 		}
 	}
 	oneOf := func(name, v string, allowed ...string) {
-		for _, a := range allowed {
-			if v == a {
-				return
-			}
+		if slices.Contains(allowed, v) {
+			return
 		}
 		bad(name, strconv.Quote(v), strings.Join(allowed, " or "))
 	}

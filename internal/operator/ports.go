@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
@@ -75,7 +74,7 @@ func listenOn(
 		WriteTimeout: portWriteTime, IdleTimeout: portIdleTime,
 		ConnState: limited.State, ConnContext: limited.Context, ErrorLog: log.New(connectionLog{who}, "", 0),
 	}
-	return &manager.Server{Name: name, Server: server, Listener: limited, ShutdownTimeout: ptr.To(portStopTime)}, nil
+	return &manager.Server{Name: name, Server: server, Listener: limited, ShutdownTimeout: new(portStopTime)}, nil
 }
 
 // connectionLog passes net/http's messages about individual connections to the debug log.

@@ -131,8 +131,7 @@ func ClassName(err error) string {
 
 // Reason returns the reason that err carries, "" for none.
 func Reason(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Reason
 	}
 	return ""
@@ -140,8 +139,7 @@ func Reason(err error) string {
 
 // RetryAfter returns the delay that err carries, 0 for none.
 func RetryAfter(err error) time.Duration {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.RetryAfter
 	}
 	return 0
@@ -150,8 +148,7 @@ func RetryAfter(err error) time.Duration {
 // Cause returns the message of err without the names of the provider and the operation. It is for
 // status conditions, where both are already evident.
 func Cause(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Err.Error()
 	}
 	return err.Error()

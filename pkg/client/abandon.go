@@ -21,13 +21,11 @@ const (
 // inBackground runs f in a goroutine that Close waits for. The caller must itself be counted in
 // c.wg, so that Add cannot race with Wait.
 func (c *Client) inBackground(f func(ctx context.Context)) {
-	c.wg.Add(1)
-	go func() {
-		defer c.wg.Done()
+	c.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(c.alive, abandonTime)
 		defer cancel()
 		f(ctx)
-	}()
+	})
 }
 
 // flight is a request that can outlast the call that has sent it.

@@ -168,8 +168,7 @@ func gaveUp(whole context.Context, err error) error {
 // bare strips the *url.Error that net/http wraps around an error, because the URL may contain a
 // lease ID.
 func bare(err error) error {
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		return wrapped.Err
 	}
 	return err

@@ -106,8 +106,7 @@ func ExampleLease_Done() {
 // A NoMatchError says why no proxy is free, and when a proxy may become free.
 func ExampleNoMatchError() {
 	err := fmt.Errorf("crawl: %w", &client.NoMatchError{Considered: 9, AtCapacity: 4, InCooldown: 3, Unhealthy: 2})
-	var none *client.NoMatchError
-	if errors.As(err, &none) {
+	if none, ok := errors.AsType[*client.NoMatchError](err); ok {
 		fmt.Println(none.InCooldown, "of", none.Considered, "rest")
 	}
 	// Output: 3 of 9 rest

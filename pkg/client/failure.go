@@ -51,8 +51,7 @@ func checkConnect(_ context.Context, _ *url.URL, _ *http.Request, resp *http.Res
 // dead reports whether err shows that the proxy failed, and not the target. sent is true if the
 // request had obtained a connection.
 func dead(req *http.Request, err error, sent bool) bool {
-	var answered *ProxyError
-	if errors.As(err, &answered) {
+	if answered, ok := errors.AsType[*ProxyError](err); ok {
 		return answered.useless()
 	}
 

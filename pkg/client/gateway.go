@@ -65,8 +65,8 @@ func (c *Client) Access(ctx context.Context) (Access, error) {
 	}
 
 	return Access{
-		URL:           w.URL,
-		Credentials:   Credentials{Username: w.Username, Password: NewSecret(w.Password)},
+		URL:      w.URL,
+		Username: w.Username, Password: NewSecret(w.Password),
 		CACertificate: w.CACertificate,
 		Observer:      w.Observer,
 	}, nil

@@ -77,8 +77,7 @@ func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 
 // transient reports whether the same request may succeed a little later.
 func transient(err error) bool {
-	var api *APIError
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[*APIError](err); ok {
 		switch {
 		case api.Code == "not_leader", api.Code == "overloaded":
 			return true

@@ -9,7 +9,7 @@ import (
 func TestAhead_UnusedConnectionsAreBoundedAtEveryMoment(t *testing.T) {
 	ask := func(l *audit.Log, requests int) {
 		for range requests {
-			l.Ask(audit.Request{Message: audit.Message{Host: "shop.test"}, Principal: "team"})
+			l.Ask(audit.Request{Host: "shop.test", Principal: "team"})
 		}
 	}
 	open := func(l *audit.Log) (release func()) { return l.OpensAhead("team", "shop.test") }

@@ -19,7 +19,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -84,7 +83,7 @@ func (r *rig) serve(ledger *lease.Ledger) string {
 	r.t.Helper()
 	api, err := server.New(server.Options{
 		Token: testToken, Fleet: r.fleet, Ledger: ledger, Clock: r.clock.FakeClock, Leading: r.leading.Load,
-		Limits: listener.Limits{ShutdownTimeout: time.Second},
+		ShutdownTimeout: time.Second,
 	})
 	must(r.t, err)
 

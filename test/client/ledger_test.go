@@ -14,7 +14,7 @@ func TestClient_ListsEveryLeaseOnceAcrossPages(t *testing.T) {
 	r.put("a", unlimited)
 	want := map[string]string{}
 	for i := range 3*250 + 1 { // a page has 250
-		l, err := r.ledger.Acquire(t.Context(), lease.Request{Query: lease.Query{Target: fmt.Sprint("site", i)}, TTL: time.Minute, Principal: "default"})
+		l, err := r.ledger.Acquire(t.Context(), lease.Request{Target: fmt.Sprint("site", i), TTL: time.Minute, Principal: "default"})
 		must(t, err)
 		want[l.ID] = l.Target
 	}

@@ -44,7 +44,7 @@ func (w *world) preflight(t *testing.T, p provider.Provider, req preflight.Reque
 }
 
 func requestAt(at provider.Placement) preflight.Request {
-	return preflight.Request{PreflightRequest: provider.PreflightRequest{Placement: at}}
+	return preflight.Request{Placement: at}
 }
 
 func TestPreflightOfAWorkingAccount(t *testing.T) {

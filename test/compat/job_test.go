@@ -18,7 +18,7 @@ import (
 
 // The samples of a job and of the usage store depend on this memory, so do not change it.
 var sampleMemory = gatewayapi.SiteMemory{
-	Crawl:   gatewayapi.Crawl{Namespace: "default", Site: "shop.example", Principal: "default"},
+	Namespace: "default", Site: "shop.example", Principal: "default",
 	Rate:    &gatewayapi.LearnedRate{PerExit: 1.875, Burst: 5.5, Window: 60_000, Hold: 3_300_000, Punished: true},
 	Refused: []string{"uid/http://proxy.example:3128"},
 }

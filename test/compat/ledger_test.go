@@ -139,9 +139,9 @@ func requests() map[string]lease.Request {
 		"exit":     {attribute: "country", value: "us", session: "exit"},
 		"spent":    {attribute: "country", value: "de", session: "spent"},
 	} {
-		req := lease.Request{TTL: century, Principal: principal, Key: r.key, Gateway: r.gateway}
-		req.Target = site
-		req.Selector = map[string]string{r.attribute: r.value}
+		req := lease.Request{TTL: century, Principal: principal, Key: r.key, Gateway: r.gateway,
+			Target:   site,
+			Selector: map[string]string{r.attribute: r.value}}
 		if r.key != "" {
 			req.Body = [32]byte{1}
 		}
@@ -183,8 +183,8 @@ func (l *ledger) fill() map[string]string {
 // outlastGateway returns the ID of a lease that its principal has renewed beyond the time for which
 // a gateway may use it.
 func (l *ledger) outlastGateway() string {
-	req := lease.Request{TTL: century / 2, Principal: principal, Gateway: "gateway", Session: lease.Session{ID: "renewed"}}
-	req.Selector = map[string]string{"name": "renewed"}
+	req := lease.Request{TTL: century / 2, Principal: principal, Gateway: "gateway", Session: lease.Session{ID: "renewed"},
+		Selector: map[string]string{"name": "renewed"}}
 	granted, err := l.Acquire(l.t.Context(), req)
 	must(l.t, err)
 

@@ -91,7 +91,7 @@ func TestObjects_PassThroughTheAPIServerWhole(t *testing.T) {
 // passThrough creates the objects with their status, and checks that the API server has kept every
 // field.
 func passThrough(t *testing.T, c client.Client, objects []object) {
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "stored-"}}
+	ns := &corev1.Namespace{GenerateName: "stored-"}
 	must(t, c.Create(t.Context(), ns))
 	for _, stored := range objects {
 		u := &unstructured.Unstructured{Object: runtime.DeepCopyJSON(stored)}

@@ -84,10 +84,8 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 // figures returns usage in which each column is a different multiple of n.
 func figures(n int64) usage.Figures {
 	return usage.Figures{
-		Totals: usage.Totals{
-			Connections: 100 * n, BytesUp: 2000 * n, BytesDown: 30_000 * n, Failures: 4 * n, Bans: 5 * n, Refused: 11 * n,
-			Results: usage.Results{OK: 60 * n, Banned: 7 * n, RateLimited: 8 * n, Tries: 90 * n, BlockedTries: 20 * n},
-		},
+		Connections: 100 * n, BytesUp: 2000 * n, BytesDown: 30_000 * n, Failures: 4 * n, Bans: 5 * n, Refused: 11 * n,
+		Results:       usage.Results{OK: 60 * n, Banned: 7 * n, RateLimited: 8 * n, Tries: 90 * n, BlockedTries: 20 * n},
 		LatencyMillis: 1100 * n, TrafficCost: money.Amount(n) * money.Unit / 8,
 		Cache: gatewayapi.CacheUse{
 			Hits: 13 * n, SavedBytes: 14_000 * n, SavedCost: money.Amount(n) * money.Unit / 4,

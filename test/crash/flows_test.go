@@ -100,7 +100,7 @@ func toZone(zone string) func(*world) {
 }
 
 func toPort(port int32) func(*world) {
-	return func(w *world) { w.edit(func(p *v1alpha1.Proxy) { p.Spec.Port = ptr.To(port) }) }
+	return func(w *world) { w.edit(func(p *v1alpha1.Proxy) { p.Spec.Port = new(port) }) }
 }
 
 func userData(text string) func(*world) {

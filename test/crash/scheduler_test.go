@@ -5,6 +5,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -76,7 +77,7 @@ func parseDecisions(text string) (ds decisions, err error) {
 	if text == "" {
 		return nil, nil
 	}
-	for _, part := range strings.Split(text, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		d, err := strconv.Atoi(part)
 		if err != nil || d < 0 {
 			return nil, fmt.Errorf("decision %q is not a number from 0", part)
@@ -106,9 +107,9 @@ func (s *script) decide(n int) int {
 // following returns the decisions for the next run of a depth-first search. ok is false after the
 // last run.
 func (s *script) following() (next decisions, ok bool) {
-	for i := len(s.taken) - 1; i >= 0; i-- {
-		if s.taken[i]+1 < s.ways[i] {
-			return append(s.taken[:i:i], s.taken[i]+1), true
+	for i, v := range slices.Backward(s.taken) {
+		if v+1 < s.ways[i] {
+			return append(s.taken[:i:i], v+1), true
 		}
 	}
 	return nil, false

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -338,8 +337,8 @@ func (w *world) create() { w.createAs("6f1c3d1e-0000-4000-8000-000000000001") }
 
 func (w *world) createAs(uid types.UID) {
 	w.must(w.api.Create(context.Background(), &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, UID: uid, Generation: 1},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: entry, Placement: w.backend.placement("")},
+		Namespace: key.Namespace, Name: key.Name, UID: uid, Generation: 1,
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: entry, Placement: w.backend.placement("")},
 	}))
 }
 

@@ -148,7 +148,7 @@ func TestFlags(t *testing.T) {
 				if !strings.Contains(l, "bin/operator ") && !strings.Contains(l, "bin/egress-proxy ") {
 					continue
 				}
-				for _, f := range strings.Fields(l) {
+				for f := range strings.FieldsSeq(l) {
 					check(p, b.line+i, f)
 				}
 			}

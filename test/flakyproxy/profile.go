@@ -52,7 +52,7 @@ type Profile struct {
 func Datacenter() Profile {
 	return Profile{
 		Name: "datacenter", Entries: 20, RoundTripMillis: LogNormal{60, 0.3}, MBPerSecond: LogNormal{6, 0.4}, Silence: time.Minute,
-		Faults: Faults{Refused: 0.0015, Hanging: 0.0005, Late: 0.002, Unanswered: 0.0002, CutPerMB: 0.0005, SilentPerMB: 0.0005},
+		Refused: 0.0015, Hanging: 0.0005, Late: 0.002, Unanswered: 0.0002, CutPerMB: 0.0005, SilentPerMB: 0.0005,
 	}
 }
 
@@ -75,7 +75,7 @@ func Shared() Profile {
 	return Profile{
 		Name: "shared", Entries: 50, Dead: 0.06, Degraded: 0.14,
 		RoundTripMillis: LogNormal{200, 0.6}, MBPerSecond: LogNormal{1, 0.7}, Silence: time.Minute,
-		Faults: Faults{Refused: 0.01, Hanging: 0.003, Late: 0.01, Unanswered: 0.002, CutPerMB: 0.01, SilentPerMB: 0.005},
+		Refused: 0.01, Hanging: 0.003, Late: 0.01, Unanswered: 0.002, CutPerMB: 0.01, SilentPerMB: 0.005,
 	}
 }
 
@@ -84,7 +84,7 @@ func Residential() Profile {
 	return Profile{
 		Name: "residential", Entries: 1, Rotating: true,
 		RoundTripMillis: LogNormal{250, 0.45}, MBPerSecond: LogNormal{0.8, 0.9}, Silence: time.Minute, MeanLife: 15 * time.Minute,
-		Faults: Faults{Refused: 0.007, Hanging: 0.003, Late: 0.015, Unanswered: 0.001, CutPerMB: 0.005, SilentPerMB: 0.0025},
+		Refused: 0.007, Hanging: 0.003, Late: 0.015, Unanswered: 0.001, CutPerMB: 0.005, SilentPerMB: 0.0025,
 	}
 }
 
@@ -93,7 +93,7 @@ func Poor() Profile {
 	return Profile{
 		Name: "poor", Entries: 1, Rotating: true,
 		RoundTripMillis: LogNormal{450, 0.55}, MBPerSecond: LogNormal{0.4, 1}, Silence: time.Minute, MeanLife: 5 * time.Minute,
-		Faults: Faults{Refused: 0.04, Hanging: 0.015, Late: 0.03, Unanswered: 0.005, CutPerMB: 0.03, SilentPerMB: 0.015},
+		Refused: 0.04, Hanging: 0.015, Late: 0.03, Unanswered: 0.005, CutPerMB: 0.03, SilentPerMB: 0.015,
 	}
 }
 
@@ -102,6 +102,6 @@ func Free() Profile {
 	return Profile{
 		Name: "free", Entries: 400, Dead: 0.9, Forging: 0.1,
 		RoundTripMillis: LogNormal{700, 0.6}, MBPerSecond: LogNormal{0.15, 1}, Silence: 15 * time.Minute, MeanLife: 15 * time.Minute,
-		Faults: Faults{Refused: 0.12, Hanging: 0.06, Late: 0.05, Unanswered: 0.03, CutPerMB: 0.15, SilentPerMB: 0.1},
+		Refused: 0.12, Hanging: 0.06, Late: 0.05, Unanswered: 0.03, CutPerMB: 0.15, SilentPerMB: 0.1,
 	}
 }

@@ -45,9 +45,9 @@ func TestLeftoversReadWell(t *testing.T) {
 func TestDisksHaveNames(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	in := body("a")
-	in.Disks = append(in.Disks, proto.CloneOf(in.Disks[0]), proto.CloneOf(in.Disks[0]), &computepb.AttachedDisk{Source: proto.String("zones/" + zone + "/disks/old")})
+	in.Disks = append(in.Disks, proto.CloneOf(in.Disks[0]), proto.CloneOf(in.Disks[0]), &computepb.AttachedDisk{Source: new("zones/" + zone + "/disks/old")})
 	in.Disks[1].Boot, in.Disks[2].Boot = nil, nil
-	in.Disks[2].InitializeParams.DiskName, in.Disks[2].AutoDelete = proto.String("data"), nil
+	in.Disks[2].InitializeParams.DiskName, in.Disks[2].AutoDelete = new("data"), nil
 	in.Disks[2].InitializeParams.DiskSizeGb = nil
 
 	must(t, second(r.insert(in, "")))
@@ -68,7 +68,7 @@ func TestDisksHaveNames(t *testing.T) {
 func TestDeletionProtection(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	in := body("a")
-	in.DeletionProtection = proto.Bool(true)
+	in.DeletionProtection = new(true)
 	must(t, second(r.insert(in, "")))
 
 	if err := second(r.remove("a")); reason(err) != "400 invalid" {

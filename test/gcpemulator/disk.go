@@ -50,20 +50,20 @@ func (c *call) addDisks(in *instance) {
 		}
 		size := sizeOf(params)
 		d.pb = &computepb.Disk{
-			Id: proto.Uint64(c.number()), Kind: proto.String("compute#disk"), Name: &d.name,
-			CreationTimestamp: proto.String(stamp(c.now)), SizeGb: &size, Labels: params.GetLabels(),
-			LabelFingerprint: proto.String(fingerprint(params.GetLabels())), Status: proto.String("READY"),
-			SelfLink: proto.String(c.project.link("zones", c.zone, "disks", d.name)),
-			Zone:     proto.String(c.project.link("zones", c.zone)),
-			Type:     proto.String(base + c.project.resolve(*orString(params.DiskType, "zones/"+c.zone+"/diskTypes/pd-standard"))),
+			Id: new(c.number()), Kind: new("compute#disk"), Name: &d.name,
+			CreationTimestamp: new(stamp(c.now)), SizeGb: &size, Labels: params.GetLabels(),
+			LabelFingerprint: new(fingerprint(params.GetLabels())), Status: new("READY"),
+			SelfLink: new(c.project.link("zones", c.zone, "disks", d.name)),
+			Zone:     new(c.project.link("zones", c.zone)),
+			Type:     new(base + c.project.resolve(*orString(params.DiskType, "zones/"+c.zone+"/diskTypes/pd-standard"))),
 		}
 		if image := c.image(c.project.resolve(params.GetSourceImage())); image != nil {
-			d.pb.SourceImage = proto.String(base + "projects/" + image.Project + "/global/images/" + image.Name)
+			d.pb.SourceImage = new(base + "projects/" + image.Project + "/global/images/" + image.Name)
 		}
 		c.project.disks[d.key()] = d
 
 		attached.Source, attached.InitializeParams = d.pb.SelfLink, nil
-		attached.Kind, attached.Index = proto.String("compute#attachedDisk"), proto.Int32(int32(i))
+		attached.Kind, attached.Index = new("compute#attachedDisk"), new(int32(i))
 		attached.DiskSizeGb, attached.Type = &size, orString(attached.Type, "PERSISTENT")
 		attached.Mode = orString(attached.Mode, "READ_WRITE")
 		attached.DeviceName = orString(attached.DeviceName, "persistent-disk-"+strconv.Itoa(i))

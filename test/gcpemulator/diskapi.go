@@ -54,12 +54,12 @@ func deleteDisk(c *call) (proto.Message, error) {
 	if late != nil && late.After > 0 {
 		takes = late.After
 	}
-	d.pb.Status = proto.String("DELETING")
+	d.pb.Status = new("DELETING")
 	c.after(c.now, takes, func(at time.Time) {
 		op.end(at, late)
 		switch {
 		case late != nil && len(late.Errors) > 0:
-			d.pb.Status = proto.String("READY")
+			d.pb.Status = new("READY")
 		default:
 			c.dropDisk(d, at)
 		}
@@ -86,8 +86,8 @@ func listDisks(c *call) (proto.Message, error) {
 	}
 
 	return &computepb.DiskList{
-		Kind: proto.String("compute#diskList"), NextPageToken: p.next, Items: resources[*computepb.Disk](p.items),
-		SelfLink: proto.String(c.project.link("zones", c.zone, "disks")),
+		Kind: new("compute#diskList"), NextPageToken: p.next, Items: resources[*computepb.Disk](p.items),
+		SelfLink: new(c.project.link("zones", c.zone, "disks")),
 	}, nil
 }
 
@@ -99,8 +99,8 @@ func aggregateDisks(c *call) (proto.Message, error) {
 	}
 
 	list := &computepb.DiskAggregatedList{
-		Kind: proto.String("compute#diskAggregatedList"), NextPageToken: next, Unreachables: unreachables,
-		SelfLink: proto.String(c.project.link("aggregated/disks")), Items: map[string]*computepb.DisksScopedList{},
+		Kind: new("compute#diskAggregatedList"), NextPageToken: next, Unreachables: unreachables,
+		SelfLink: new(c.project.link("aggregated/disks")), Items: map[string]*computepb.DisksScopedList{},
 	}
 	for _, s := range scopes {
 		list.Items[s.name] = &computepb.DisksScopedList{Disks: resources[*computepb.Disk](s.items), Warning: s.warning}

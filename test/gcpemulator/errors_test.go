@@ -9,7 +9,6 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/googleapi"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
@@ -137,7 +136,7 @@ func TestInvalidRequests(t *testing.T) {
 	big := func(n int) *computepb.Metadata {
 		m := &computepb.Metadata{}
 		for i := range n {
-			m.Items = append(m.Items, &computepb.Items{Key: proto.String("k" + itoa(i)), Value: proto.String(strings.Repeat("x", 256<<10))})
+			m.Items = append(m.Items, &computepb.Items{Key: new("k" + itoa(i)), Value: new(strings.Repeat("x", 256<<10))})
 		}
 		return m
 	}
@@ -147,18 +146,18 @@ func TestInvalidRequests(t *testing.T) {
 		want   string
 		says   string
 	}{
-		"upper case":   {func(in *computepb.Instance) { in.Name = proto.String("A") }, "400 invalid", "resource.name"},
-		"long name":    {func(in *computepb.Instance) { in.Name = proto.String(strings.Repeat("a", 64)) }, "400 invalid", "resource.name"},
+		"upper case":   {func(in *computepb.Instance) { in.Name = new("A") }, "400 invalid", "resource.name"},
+		"long name":    {func(in *computepb.Instance) { in.Name = new(strings.Repeat("a", 64)) }, "400 invalid", "resource.name"},
 		"label key":    {func(in *computepb.Instance) { in.Labels["a.b/c"] = "" }, "400 invalid", "resource.labels"},
 		"label value":  {func(in *computepb.Instance) { in.Labels["a"] = "B" }, "400 invalid", "resource.labels"},
 		"long label":   {func(in *computepb.Instance) { in.Labels["a"] = strings.Repeat("b", 64) }, "400 invalid", "resource.labels"},
-		"machine type": {func(in *computepb.Instance) { in.MachineType = proto.String("zones/" + zone + "/machineTypes/none") }, "400 invalid", "Machine type with name 'none' does not exist"},
+		"machine type": {func(in *computepb.Instance) { in.MachineType = new("zones/" + zone + "/machineTypes/none") }, "400 invalid", "Machine type with name 'none' does not exist"},
 		"machine's zone": {func(in *computepb.Instance) {
-			in.MachineType = proto.String("zones/us-central1-b/machineTypes/e2-small")
+			in.MachineType = new("zones/us-central1-b/machineTypes/e2-small")
 		}, "400 invalid", "does not exist in zone"},
 		"no machine type": {func(in *computepb.Instance) { in.MachineType = nil }, "400 invalid", "resource.machineType"},
 		"image": {func(in *computepb.Instance) {
-			in.Disks[0].InitializeParams.SourceImage = proto.String("projects/x/global/images/none")
+			in.Disks[0].InitializeParams.SourceImage = new("projects/x/global/images/none")
 		}, "404 notFound", "projects/x/global/images/none"},
 		"no disk":        {func(in *computepb.Instance) { in.Disks = nil }, "400 invalid", "resource.disks"},
 		"no interface":   {func(in *computepb.Instance) { in.NetworkInterfaces = nil }, "400 invalid", "resource.networkInterfaces"},
@@ -166,11 +165,11 @@ func TestInvalidRequests(t *testing.T) {
 		"metadata value": {func(in *computepb.Instance) { in.Metadata = big(1); *in.Metadata.Items[0].Value += "x" }, "400 invalid", "262145"},
 		"metadata":       {func(in *computepb.Instance) { in.Metadata = big(2) }, "400 invalid", "maximum total size"},
 		"metadata twice": {func(in *computepb.Instance) { in.Metadata.Items = append(in.Metadata.Items, in.Metadata.Items[0]) }, "400 invalid", "Duplicate"},
-		"metadata key":   {func(in *computepb.Instance) { in.Metadata.Items[0].Key = proto.String("a b") }, "400 invalid", "key"},
+		"metadata key":   {func(in *computepb.Instance) { in.Metadata.Items[0].Key = new("a b") }, "400 invalid", "key"},
 		"largest":        {func(in *computepb.Instance) { in.Metadata = big(1) }, "ok", ""},
 		"full URLs": {func(in *computepb.Instance) {
-			in.MachineType = proto.String("https://www.googleapis.com/compute/v1/projects/" + project + "/" + in.GetMachineType())
-			in.Disks[0].InitializeParams.SourceImage = proto.String("https://www.googleapis.com/compute/v1/" + image)
+			in.MachineType = new("https://www.googleapis.com/compute/v1/projects/" + project + "/" + in.GetMachineType())
+			in.Disks[0].InitializeParams.SourceImage = new("https://www.googleapis.com/compute/v1/" + image)
 		}, "ok", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

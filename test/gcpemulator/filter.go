@@ -2,6 +2,7 @@ package gcpemulator
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -122,12 +123,7 @@ func compare(field, op, value string) (filter, bool) {
 
 	some := func(holds func(string) bool) filter {
 		return func(x fields) bool {
-			for _, v := range x.values(field) {
-				if holds(v) {
-					return true
-				}
-			}
-			return false
+			return slices.ContainsFunc(x.values(field), holds)
 		}
 	}
 	none := func(f filter) filter { return func(x fields) bool { return !f(x) } }

@@ -13,10 +13,10 @@ import (
 func TestBadLists(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	for _, req := range []*computepb.ListInstancesRequest{
-		{Filter: proto.String("labels.a=")}, {Filter: proto.String("(labels.a=b")}, {Filter: proto.String("labels.a=b)")},
-		{Filter: proto.String("labels.a ~ b")}, {Filter: proto.String("= b")}, {Filter: proto.String("name eq [")},
-		{Filter: proto.String(`name="a`)}, {MaxResults: proto.Uint32(501)}, {PageToken: proto.String("nonsense")},
-		{OrderBy: proto.String("labels")},
+		{Filter: new("labels.a=")}, {Filter: new("(labels.a=b")}, {Filter: new("labels.a=b)")},
+		{Filter: new("labels.a ~ b")}, {Filter: new("= b")}, {Filter: new("name eq [")},
+		{Filter: new(`name="a`)}, {MaxResults: proto.Uint32(501)}, {PageToken: new("nonsense")},
+		{OrderBy: new("labels")},
 	} {
 		req.Project, req.Zone = project, zone
 		if _, err := all(r.instances.List(t.Context(), req).Next); reason(err) != "400 invalid" {
@@ -30,7 +30,7 @@ func TestFilters(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		in := body(name)
 		in.Labels = map[string]string{"managed": "true", "owner": name, "with-dash_and": "x"}
-		in.Scheduling = &computepb.Scheduling{AutomaticRestart: proto.Bool(name == "b")}
+		in.Scheduling = &computepb.Scheduling{AutomaticRestart: new(name == "b")}
 		_, err := r.insert(in, "")
 		must(t, err)
 	}

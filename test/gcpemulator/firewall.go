@@ -49,8 +49,8 @@ func listFirewalls(c *call) (proto.Message, error) {
 		return nil, err
 	}
 	return &computepb.FirewallList{
-		Kind: proto.String("compute#firewallList"), NextPageToken: p.next, Items: resources[*computepb.Firewall](p.items),
-		SelfLink: proto.String(c.project.link("global/firewalls")),
+		Kind: new("compute#firewallList"), NextPageToken: p.next, Items: resources[*computepb.Firewall](p.items),
+		SelfLink: new(c.project.link("global/firewalls")),
 	}, nil
 }
 
@@ -75,8 +75,8 @@ func insertFirewall(c *call) (proto.Message, error) {
 	asked := proto.Clone(want)
 	f := &firewall{pb: want}
 	c.project.firewalls[name] = f
-	want.Id, want.Kind = proto.Uint64(c.number()), proto.String("compute#firewall")
-	want.CreationTimestamp, want.SelfLink = proto.String(stamp(c.now)), proto.String(base+c.firewallPath(name))
+	want.Id, want.Kind = new(c.number()), new("compute#firewall")
+	want.CreationTimestamp, want.SelfLink = new(stamp(c.now)), new(base+c.firewallPath(name))
 	c.fillFirewall(want)
 
 	return c.change("insert", f, asked, func(ok bool) {

@@ -6,15 +6,14 @@ import (
 
 	compute "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
 func firewall(name string, ranges ...string) *computepb.Firewall {
 	return &computepb.Firewall{
-		Name: &name, Network: proto.String("global/networks/default"), SourceRanges: ranges, TargetTags: []string{"proxy"},
-		Allowed: []*computepb.Allowed{{IPProtocol: proto.String("tcp"), Ports: []string{"3128"}}},
+		Name: &name, Network: new("global/networks/default"), SourceRanges: ranges, TargetTags: []string{"proxy"},
+		Allowed: []*computepb.Allowed{{IPProtocol: new("tcp"), Ports: []string{"3128"}}},
 	}
 }
 
@@ -65,7 +64,7 @@ func TestLifeOfAFirewall(t *testing.T) {
 		t.Errorf("updated to %v, %v", f, err)
 	}
 
-	found, err := all(firewalls.List(t.Context(), &computepb.ListFirewallsRequest{Project: project, Filter: proto.String("name=f")}).Next)
+	found, err := all(firewalls.List(t.Context(), &computepb.ListFirewallsRequest{Project: project, Filter: new("name=f")}).Next)
 	if err != nil || len(found) != 1 || len(r.Leftovers()) != 1 {
 		t.Errorf("%v, %v, left %v", found, err, r.Leftovers())
 	}
@@ -91,7 +90,7 @@ func TestFirewallsThatAreRefused(t *testing.T) {
 	firewalls := client(r, compute.NewFirewallsRESTClient)
 
 	for name, change := range map[string]func(f *computepb.Firewall){
-		"name":    func(f *computepb.Firewall) { f.Name = proto.String("F") },
+		"name":    func(f *computepb.Firewall) { f.Name = new("F") },
 		"range":   func(f *computepb.Firewall) { f.SourceRanges = []string{"10.0.0.0/40"} },
 		"nothing": func(f *computepb.Firewall) { f.Allowed = nil },
 	} {

@@ -30,13 +30,13 @@ func overlay(to, from *computepb.Firewall) {
 
 // fillFirewall sets the fields of a rule that the server fills in.
 func (c *call) fillFirewall(f *computepb.Firewall) {
-	f.Network = proto.String(base + c.project.resolve(*orString(f.Network, "global/networks/default")))
+	f.Network = new(base + c.project.resolve(*orString(f.Network, "global/networks/default")))
 	f.Direction = orString(f.Direction, "INGRESS")
 	if f.Priority == nil {
 		f.Priority = proto.Int32(1000)
 	}
 	if f.Disabled == nil {
-		f.Disabled = proto.Bool(false)
+		f.Disabled = new(false)
 	}
 	if f.GetDirection() == "INGRESS" && len(f.GetSourceRanges())+len(f.GetSourceTags())+len(f.GetSourceServiceAccounts()) == 0 {
 		f.SourceRanges = []string{"0.0.0.0/0"}

@@ -46,18 +46,18 @@ func (in *instance) path() string { return in.project.path("zones", in.zone, "in
 // the instance runs: https://cloud.google.com/compute/docs/ip-addresses#ephemeraladdress
 func (in *instance) show() *computepb.Instance {
 	pb := proto.CloneOf(in.pb)
-	pb.Status = proto.String(in.status)
+	pb.Status = new(in.status)
 
 	for i, nic := range pb.GetNetworkInterfaces() {
 		if i > 0 {
 			break
 		}
 		if in.status != statusProvisioning {
-			nic.NetworkIP = proto.String(in.internalIP)
+			nic.NetworkIP = new(in.internalIP)
 		}
 		for _, access := range nic.GetAccessConfigs() {
 			if in.status == statusRunning && in.externalIP != "" {
-				access.NatIP = proto.String(in.externalIP)
+				access.NatIP = new(in.externalIP)
 			}
 		}
 		if in.accessesSet {
@@ -97,7 +97,7 @@ func (e *Emulator) start(in *instance, at time.Time) {
 func (e *Emulator) run(in *instance, at time.Time) {
 	in.generation++
 	in.status = statusRunning
-	in.pb.LastStartTimestamp = proto.String(stamp(at))
+	in.pb.LastStartTimestamp = new(stamp(at))
 	if f := e.opts.OnRunning; f != nil {
 		vm := in.vm()
 		e.notify(func() { f(vm) })

@@ -12,25 +12,25 @@ import (
 // fillInstance sets the fields of an instance that the server fills in.
 func (c *call) fillInstance(in *instance) {
 	pb := in.pb
-	pb.Id, pb.Kind = proto.Uint64(c.number()), proto.String("compute#instance")
-	pb.CreationTimestamp = proto.String(stamp(c.now))
-	pb.SelfLink = proto.String(base + in.path())
-	pb.Zone = proto.String(c.project.link("zones", c.zone))
-	pb.MachineType = proto.String(base + c.project.resolve(pb.GetMachineType()))
-	pb.CpuPlatform = proto.String("Intel Broadwell")
-	pb.Fingerprint = proto.String(fingerprint(pb.GetName()))
-	pb.LabelFingerprint = proto.String(fingerprint(pb.GetLabels()))
+	pb.Id, pb.Kind = new(c.number()), new("compute#instance")
+	pb.CreationTimestamp = new(stamp(c.now))
+	pb.SelfLink = new(base + in.path())
+	pb.Zone = new(c.project.link("zones", c.zone))
+	pb.MachineType = new(base + c.project.resolve(pb.GetMachineType()))
+	pb.CpuPlatform = new("Intel Broadwell")
+	pb.Fingerprint = new(fingerprint(pb.GetName()))
+	pb.LabelFingerprint = new(fingerprint(pb.GetLabels()))
 
 	if pb.Metadata == nil {
 		pb.Metadata = &computepb.Metadata{}
 	}
-	pb.Metadata.Kind = proto.String("compute#metadata")
-	pb.Metadata.Fingerprint = proto.String(fingerprint(pb.GetMetadata()))
+	pb.Metadata.Kind = new("compute#metadata")
+	pb.Metadata.Fingerprint = new(fingerprint(pb.GetMetadata()))
 
 	if pb.Tags == nil {
 		pb.Tags = &computepb.Tags{}
 	}
-	pb.Tags.Fingerprint = proto.String(fingerprint(pb.GetTags().GetItems()))
+	pb.Tags.Fingerprint = new(fingerprint(pb.GetTags().GetItems()))
 
 	if pb.Scheduling == nil {
 		pb.Scheduling = &computepb.Scheduling{}
@@ -39,14 +39,14 @@ func (c *call) fillInstance(in *instance) {
 	spot := pb.Scheduling.GetProvisioningModel() == "SPOT"
 	pb.Scheduling.OnHostMaintenance = orString(pb.Scheduling.OnHostMaintenance, map[bool]string{true: "TERMINATE", false: "MIGRATE"}[spot])
 	if pb.Scheduling.AutomaticRestart == nil {
-		pb.Scheduling.AutomaticRestart = proto.Bool(!spot)
+		pb.Scheduling.AutomaticRestart = new(!spot)
 	}
 
 	for i, nic := range pb.GetNetworkInterfaces() {
-		nic.Name, nic.Kind = proto.String("nic"+string(rune('0'+i))), proto.String("compute#networkInterface")
-		nic.Network = proto.String(base + c.project.resolve(*orString(nic.Network, "global/networks/default")))
+		nic.Name, nic.Kind = new("nic"+string(rune('0'+i))), new("compute#networkInterface")
+		nic.Network = new(base + c.project.resolve(*orString(nic.Network, "global/networks/default")))
 		for _, access := range nic.GetAccessConfigs() {
-			access.Kind = proto.String("compute#accessConfig")
+			access.Kind = new("compute#accessConfig")
 			access.Name, access.Type = orString(access.Name, "External NAT"), orString(access.Type, "ONE_TO_ONE_NAT")
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
@@ -30,7 +29,7 @@ func TestAnInsertFailsLate(t *testing.T) {
 			r := newRig(t, gcpemulator.Options{Delays: gcpemulator.Delays{Insert: 5 * time.Second}})
 			r.InjectOnce(gcpemulator.On(insert), gcpemulator.Fault{Late: &tc.late})
 			in := body("a")
-			in.Disks[0].AutoDelete = proto.Bool(false) // the disk of a failed insert is removed regardless
+			in.Disks[0].AutoDelete = new(false) // the disk of a failed insert is removed regardless
 
 			op, err := r.insert(in, "")
 			must(t, err)

@@ -8,7 +8,6 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/option"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
@@ -111,7 +110,7 @@ func TestAnInstanceIsFoundAndDeletedByItsNumber(t *testing.T) {
 func TestGracefulShutdown(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{Delays: gcpemulator.Delays{Graceful: 5 * time.Second, Delete: time.Second}})
 	in := body("a")
-	in.Scheduling = &computepb.Scheduling{GracefulShutdown: &computepb.SchedulingGracefulShutdown{Enabled: proto.Bool(true)}}
+	in.Scheduling = &computepb.Scheduling{GracefulShutdown: &computepb.SchedulingGracefulShutdown{Enabled: new(true)}}
 	_, err := r.insert(in, "")
 	must(t, err)
 

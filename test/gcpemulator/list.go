@@ -71,7 +71,7 @@ func (c *call) aggregate(all func(zone string) []item) (scopes []scope, unreacha
 
 func warning(code, message, scope string) *computepb.Warning {
 	return &computepb.Warning{
-		Code: &code, Message: &message, Data: []*computepb.Data{{Key: proto.String("scope"), Value: &scope}},
+		Code: &code, Message: &message, Data: []*computepb.Data{{Key: new("scope"), Value: &scope}},
 	}
 }
 
@@ -100,8 +100,8 @@ func listInstances(c *call) (proto.Message, error) {
 		return nil, err
 	}
 
-	list := &computepb.InstanceList{Kind: proto.String("compute#instanceList"), NextPageToken: p.next,
-		SelfLink: proto.String(c.project.link("zones", c.zone, "instances"))}
+	list := &computepb.InstanceList{Kind: new("compute#instanceList"), NextPageToken: p.next,
+		SelfLink: new(c.project.link("zones", c.zone, "instances"))}
 	list.Items = resources[*computepb.Instance](p.items)
 	return list, nil
 }
@@ -115,8 +115,8 @@ func aggregateInstances(c *call) (proto.Message, error) {
 	}
 
 	list := &computepb.InstanceAggregatedList{
-		Kind: proto.String("compute#instanceAggregatedList"), NextPageToken: next, Unreachables: unreachables,
-		SelfLink: proto.String(c.project.link("aggregated/instances")), Items: map[string]*computepb.InstancesScopedList{},
+		Kind: new("compute#instanceAggregatedList"), NextPageToken: next, Unreachables: unreachables,
+		SelfLink: new(c.project.link("aggregated/instances")), Items: map[string]*computepb.InstancesScopedList{},
 	}
 	for _, s := range scopes {
 		list.Items[s.name] = &computepb.InstancesScopedList{Instances: resources[*computepb.Instance](s.items), Warning: s.warning}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
-	"google.golang.org/protobuf/proto"
 )
 
 var idForm = regexp.MustCompile(`^projects/([^/]+)/zones/([^/]+)/instances/([^/]+)$`)
@@ -28,9 +27,9 @@ func (e *Emulator) Place(id string, labels map[string]string) (number uint64) {
 
 		c := &call{Emulator: e, projectID: m[1], project: e.must(m[1]), zone: m[2], now: now}
 		in := &instance{project: c.project, zone: c.zone, name: m[3], cpus: 1, pb: &computepb.Instance{
-			Name: &m[3], Labels: maps.Clone(labels), MachineType: proto.String("zones/" + c.zone + "/machineTypes/e2-micro"),
+			Name: &m[3], Labels: maps.Clone(labels), MachineType: new("zones/" + c.zone + "/machineTypes/e2-micro"),
 			Disks: []*computepb.AttachedDisk{{
-				Boot: proto.Bool(true), AutoDelete: proto.Bool(true), InitializeParams: &computepb.AttachedDiskInitializeParams{},
+				Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{},
 			}},
 			NetworkInterfaces: []*computepb.NetworkInterface{{AccessConfigs: []*computepb.AccessConfig{{}}}},
 		}}
@@ -84,7 +83,7 @@ func (e *Emulator) shutOff(in *instance, now time.Time) {
 	e.after(now, e.opts.Delays.Stop, func(at time.Time) {
 		if in.generation == generation {
 			e.setStatus(in, statusTerminated)
-			in.pb.LastStopTimestamp = proto.String(stamp(at))
+			in.pb.LastStopTimestamp = new(stamp(at))
 		}
 	})
 }
@@ -129,7 +128,7 @@ func (e *Emulator) Reboot(id string) bool {
 
 func (e *Emulator) systemEvent(in *instance, now time.Time, kind, message string) {
 	op := e.newOperation(in.project, now, "systemevent", kind, "zones/"+in.zone, in.pb.GetSelfLink(), in.pb.GetId())
-	op.pb.User, op.pb.StatusMessage = proto.String("system"), proto.String(message)
+	op.pb.User, op.pb.StatusMessage = new("system"), new(message)
 	op.end(now, nil)
 }
 

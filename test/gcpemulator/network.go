@@ -32,7 +32,7 @@ func (n Network) subnetworkIn(region string) string {
 func getNetwork(c *call) (proto.Message, error) {
 	for _, n := range c.project.networks {
 		if n.Name == c.resource {
-			return &computepb.Network{Kind: proto.String("compute#network"), Name: &n.Name, AutoCreateSubnetworks: proto.Bool(n.Subnetworks == nil)}, nil
+			return &computepb.Network{Kind: new("compute#network"), Name: &n.Name, AutoCreateSubnetworks: new(n.Subnetworks == nil)}, nil
 		}
 	}
 	return nil, errNotFound(c.project.path("global", "networks", c.resource))
@@ -43,7 +43,7 @@ func getSubnetwork(c *call) (proto.Message, error) {
 	for _, n := range c.project.networks {
 		if n.subnetworkIn(c.region) == c.resource {
 			network := c.project.link("global", "networks", n.Name)
-			return &computepb.Subnetwork{Kind: proto.String("compute#subnetwork"), Name: &c.resource, Network: &network}, nil
+			return &computepb.Subnetwork{Kind: new("compute#subnetwork"), Name: &c.resource, Network: &network}, nil
 		}
 	}
 	return nil, errNotFound(c.project.path("regions", c.region, "subnetworks", c.resource))

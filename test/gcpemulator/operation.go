@@ -33,12 +33,12 @@ func (e *Emulator) newOperation(p *project, now time.Time, prefix, kind, scope, 
 	number := e.number()
 	name := fmt.Sprintf("%s-%d-%013x-%08x-%08x", prefix, now.UnixMilli(), now.UnixMicro(), uint32(number>>16), uint32(number))
 	op := &operation{scope: scope, runAt: now.Add(e.opts.Delays.Pending), pb: &computepb.Operation{
-		Kind: proto.String("compute#operation"), Id: &number, Name: &name, OperationType: &kind,
-		TargetLink: &link, TargetId: &id, User: proto.String("emulator@" + p.id + ".iam.gserviceaccount.com"),
-		InsertTime: proto.String(stamp(now)), SelfLink: proto.String(p.link(scope, "operations", name)),
+		Kind: new("compute#operation"), Id: &number, Name: &name, OperationType: &kind,
+		TargetLink: &link, TargetId: &id, User: new("emulator@" + p.id + ".iam.gserviceaccount.com"),
+		InsertTime: new(stamp(now)), SelfLink: new(p.link(scope, "operations", name)),
 	}}
 	if scope != "global" {
-		op.pb.Zone = proto.String(p.link(scope))
+		op.pb.Zone = new(p.link(scope))
 	}
 
 	p.operations[name] = op
@@ -51,12 +51,12 @@ func (op *operation) show(now time.Time) *computepb.Operation {
 	switch {
 	case !op.ended.IsZero():
 		pb.Status, pb.Progress = computepb.Operation_DONE.Enum(), proto.Int32(100)
-		pb.StartTime, pb.EndTime = proto.String(stamp(earlier(op.runAt, op.ended))), proto.String(stamp(op.ended))
+		pb.StartTime, pb.EndTime = new(stamp(earlier(op.runAt, op.ended))), new(stamp(op.ended))
 	case now.Before(op.runAt):
 		pb.Status, pb.Progress = computepb.Operation_PENDING.Enum(), proto.Int32(0)
 	default:
 		pb.Status, pb.Progress = computepb.Operation_RUNNING.Enum(), proto.Int32(20)
-		pb.StartTime = proto.String(stamp(op.runAt))
+		pb.StartTime = new(stamp(op.runAt))
 	}
 	return pb
 }
@@ -80,7 +80,7 @@ func (op *operation) end(at time.Time, late *Late) {
 	}
 
 	for _, w := range late.Warnings {
-		op.pb.Warnings = append(op.pb.Warnings, &computepb.Warnings{Code: proto.String(w.Code), Message: proto.String(w.Message)})
+		op.pb.Warnings = append(op.pb.Warnings, &computepb.Warnings{Code: new(w.Code), Message: new(w.Message)})
 	}
 	if len(late.Errors) == 0 {
 		return
@@ -91,11 +91,11 @@ func (op *operation) end(at time.Time, late *Late) {
 		status = statusOf(late.Errors[0].Code)
 	}
 	op.pb.HttpErrorStatusCode = &status
-	op.pb.HttpErrorMessage = proto.String(httpMessage(status))
+	op.pb.HttpErrorMessage = new(httpMessage(status))
 	op.pb.Error = &computepb.Error{}
 	for _, e := range late.Errors {
 		op.pb.Error.Errors = append(op.pb.Error.Errors, &computepb.Errors{
-			Code: proto.String(e.Code), Message: proto.String(e.Message), ErrorDetails: op.details(e.Code, late),
+			Code: new(e.Code), Message: new(e.Message), ErrorDetails: op.details(e.Code, late),
 		})
 	}
 }

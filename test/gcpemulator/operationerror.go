@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
-	"google.golang.org/protobuf/proto"
 )
 
 // Stockout returns the failure of an insert in a zone that has no capacity. The zones in available
@@ -56,19 +55,19 @@ func (op *operation) details(code string, late *Late) []*computepb.ErrorDetails 
 	case "ZONE_RESOURCE_POOL_EXHAUSTED", "ZONE_RESOURCE_POOL_EXHAUSTED_WITH_DETAILS":
 		return []*computepb.ErrorDetails{
 			{Help: &computepb.Help{Links: []*computepb.HelpLink{{
-				Description: proto.String("Troubleshooting documentation"), Url: proto.String("https://cloud.google.com/compute/docs/resource-error"),
+				Description: new("Troubleshooting documentation"), Url: new("https://cloud.google.com/compute/docs/resource-error"),
 			}}}},
 			{LocalizedMessage: &computepb.LocalizedMessage{
-				Locale: proto.String("en-US"), Message: proto.String("This machine type is currently unavailable in the zone."),
+				Locale: new("en-US"), Message: new("This machine type is currently unavailable in the zone."),
 			}},
 			{ErrorInfo: &computepb.ErrorInfo{
-				Domain: proto.String("compute.googleapis.com"), Reason: proto.String("resource_availability"),
+				Domain: new("compute.googleapis.com"), Reason: new("resource_availability"),
 				Metadatas: map[string]string{"zone": last(op.scope), "zonesAvailable": strings.Join(late.ZonesAvailable, ","), "attachment": ""},
 			}},
 		}
 	case "QUOTA_EXCEEDED":
 		return []*computepb.ErrorDetails{{QuotaInfo: &computepb.QuotaExceededInfo{
-			MetricName: proto.String("compute.googleapis.com/cpus"), LimitName: proto.String("CPUS-per-project-region"),
+			MetricName: new("compute.googleapis.com/cpus"), LimitName: new("CPUS-per-project-region"),
 		}}}
 	}
 	return nil

@@ -22,7 +22,7 @@ func listOperations(c *call) (proto.Message, error) {
 		return nil, err
 	}
 	return &computepb.OperationList{
-		Kind: proto.String("compute#operationList"), NextPageToken: p.next, Items: resources[*computepb.Operation](p.items),
-		SelfLink: proto.String(c.project.link(c.scoped(), "operations")),
+		Kind: new("compute#operationList"), NextPageToken: p.next, Items: resources[*computepb.Operation](p.items),
+		SelfLink: new(c.project.link(c.scoped(), "operations")),
 	}, nil
 }

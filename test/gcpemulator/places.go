@@ -12,16 +12,16 @@ import (
 func getProject(c *call) (proto.Message, error) {
 	p := c.project
 	return &computepb.Project{
-		Kind: proto.String("compute#project"), Id: &p.number, Name: &p.id, SelfLink: proto.String(base + "projects/" + p.id),
-		DefaultServiceAccount: proto.String("emulator@" + p.id + ".iam.gserviceaccount.com"), XpnProjectStatus: proto.String("UNSPECIFIED_XPN_PROJECT_STATUS"),
+		Kind: new("compute#project"), Id: &p.number, Name: &p.id, SelfLink: new(base + "projects/" + p.id),
+		DefaultServiceAccount: new("emulator@" + p.id + ".iam.gserviceaccount.com"), XpnProjectStatus: new("UNSPECIFIED_XPN_PROJECT_STATUS"),
 	}, nil
 }
 
 func (c *call) zonePB(zone string) *computepb.Zone {
 	return &computepb.Zone{
-		Kind: proto.String("compute#zone"), Name: &zone, Status: proto.String("UP"),
-		Region:   proto.String(c.project.link("regions", c.opts.Zones[zone])),
-		SelfLink: proto.String(c.project.link("zones", zone)),
+		Kind: new("compute#zone"), Name: &zone, Status: new("UP"),
+		Region:   new(c.project.link("regions", c.opts.Zones[zone])),
+		SelfLink: new(c.project.link("zones", zone)),
 	}
 }
 
@@ -46,15 +46,15 @@ func listZones(c *call) (proto.Message, error) {
 		return nil, err
 	}
 	return &computepb.ZoneList{
-		Kind: proto.String("compute#zoneList"), NextPageToken: p.next, Items: resources[*computepb.Zone](p.items),
+		Kind: new("compute#zoneList"), NextPageToken: p.next, Items: resources[*computepb.Zone](p.items),
 	}, nil
 }
 
 // regionPB returns a region with its quotas and their usage.
 func (c *call) regionPB(region string) *computepb.Region {
 	r := &computepb.Region{
-		Kind: proto.String("compute#region"), Name: &region, Status: proto.String("UP"),
-		SelfLink: proto.String(c.project.link("regions", region)),
+		Kind: new("compute#region"), Name: &region, Status: new("UP"),
+		SelfLink: new(c.project.link("regions", region)),
 	}
 	for _, zone := range slices.Sorted(maps.Keys(c.opts.Zones)) {
 		if c.opts.Zones[zone] == region {
@@ -65,7 +65,7 @@ func (c *call) regionPB(region string) *computepb.Region {
 	used, limits := c.usage(c.project, region), c.limitsOf(c.project, region)
 	for _, metric := range slices.Sorted(maps.Keys(limits)) {
 		r.Quotas = append(r.Quotas, &computepb.Quota{
-			Metric: &metric, Limit: proto.Float64(limits[metric]), Usage: proto.Float64(used[metric]),
+			Metric: &metric, Limit: new(limits[metric]), Usage: new(used[metric]),
 		})
 	}
 	return r
@@ -98,7 +98,7 @@ func listRegions(c *call) (proto.Message, error) {
 		return nil, err
 	}
 	return &computepb.RegionList{
-		Kind: proto.String("compute#regionList"), NextPageToken: p.next, Items: resources[*computepb.Region](p.items),
+		Kind: new("compute#regionList"), NextPageToken: p.next, Items: resources[*computepb.Region](p.items),
 	}, nil
 }
 
@@ -109,9 +109,9 @@ func getMachineType(c *call) (proto.Message, error) {
 		return nil, errNotFound(c.project.path("zones", c.zone, "machineTypes", c.resource))
 	}
 	return &computepb.MachineType{
-		Kind: proto.String("compute#machineType"), Name: &c.resource, Zone: &c.zone,
-		GuestCpus: proto.Int32(int32(cpus)), MemoryMb: proto.Int32(int32(cpus) * 4096),
-		SelfLink: proto.String(c.project.link("zones", c.zone, "machineTypes", c.resource)),
+		Kind: new("compute#machineType"), Name: &c.resource, Zone: &c.zone,
+		GuestCpus: new(int32(cpus)), MemoryMb: new(int32(cpus) * 4096),
+		SelfLink: new(c.project.link("zones", c.zone, "machineTypes", c.resource)),
 	}, nil
 }
 
@@ -129,7 +129,7 @@ func (c *call) imagePB(ref string) (proto.Message, error) {
 	}
 
 	return &computepb.Image{
-		Kind: proto.String("compute#image"), Name: &image.Name, Family: &image.Family, Status: proto.String("READY"),
-		SelfLink: proto.String(base + "projects/" + image.Project + "/global/images/" + image.Name), DiskSizeGb: proto.Int64(defaultSizeGB),
+		Kind: new("compute#image"), Name: &image.Name, Family: &image.Family, Status: new("READY"),
+		SelfLink: new(base + "projects/" + image.Project + "/global/images/" + image.Name), DiskSizeGb: proto.Int64(defaultSizeGB),
 	}, nil
 }

@@ -69,7 +69,7 @@ func TestDisksAreListed(t *testing.T) {
 	r.create("a")
 	r.Place(gcpemulator.ID(project, "europe-west1-b", "b"), nil)
 	in := body("kept")
-	in.Disks[0].AutoDelete = proto.Bool(false)
+	in.Disks[0].AutoDelete = new(false)
 	must(t, second(r.insert(in, "")))
 	must(t, second(r.remove("kept")))
 
@@ -80,7 +80,7 @@ func TestDisksAreListed(t *testing.T) {
 
 	found := 0
 	scopes, err := all(disks.AggregatedList(t.Context(), &computepb.AggregatedListDisksRequest{
-		Project: project, Filter: proto.String("labels.managed=true"),
+		Project: project, Filter: new("labels.managed=true"),
 	}).Next)
 	must(t, err)
 	for _, s := range scopes {

@@ -72,18 +72,18 @@ func must(t *testing.T, err error) {
 func body(name string) *computepb.Instance {
 	return &computepb.Instance{
 		Name:        &name,
-		MachineType: proto.String("zones/" + zone + "/machineTypes/e2-small"),
+		MachineType: new("zones/" + zone + "/machineTypes/e2-small"),
 		Labels:      map[string]string{"managed": "true", "owner": name},
 		Disks: []*computepb.AttachedDisk{{
-			Boot: proto.Bool(true), AutoDelete: proto.Bool(true),
+			Boot: new(true), AutoDelete: new(true),
 			InitializeParams: &computepb.AttachedDiskInitializeParams{
-				SourceImage: proto.String(image), DiskSizeGb: proto.Int64(20), Labels: map[string]string{"managed": "true"},
+				SourceImage: new(image), DiskSizeGb: proto.Int64(20), Labels: map[string]string{"managed": "true"},
 			},
 		}},
 		NetworkInterfaces: []*computepb.NetworkInterface{{
-			Network: proto.String("global/networks/default"), AccessConfigs: []*computepb.AccessConfig{{}},
+			Network: new("global/networks/default"), AccessConfigs: []*computepb.AccessConfig{{}},
 		}},
-		Metadata: &computepb.Metadata{Items: []*computepb.Items{{Key: proto.String("user-data"), Value: proto.String("#cloud-config")}}},
+		Metadata: &computepb.Metadata{Items: []*computepb.Items{{Key: new("user-data"), Value: new("#cloud-config")}}},
 		Tags:     &computepb.Tags{Items: []string{"proxy"}},
 	}
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -75,7 +74,7 @@ func newWorld(t *testing.T) *world {
 	w.c, err = client.New(controlplane.Config(t), client.Options{Scheme: scheme})
 	w.must(err)
 
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "gitops-"}}
+	ns := &corev1.Namespace{GenerateName: "gitops-"}
 	w.must(w.c.Create(t.Context(), ns))
 	w.ns = ns.Name
 

@@ -28,8 +28,8 @@ func (w *world) cluster() *cluster {
 func (c *cluster) proxy(namespace, name string, change ...func(*v1alpha1.Proxy)) types.NamespacedName {
 	c.t.Helper()
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: c.w.uid(), Generation: 1},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: providerName},
+		Namespace: namespace, Name: name, UID: c.w.uid(), Generation: 1,
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: providerName},
 	}
 	for _, f := range change {
 		f(p)

@@ -46,7 +46,7 @@ func TestEveryKustomizationAppliesWithoutAWarning(t *testing.T) {
 	cfg.WarningHandler = &heard
 	c := newClient(t, &cfg)
 	for _, ns := range []string{system, podsOnly} {
-		must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})))
+		must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: ns})))
 	}
 
 	dirs, _ := kustomizations(t)

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -17,7 +16,7 @@ import (
 // release installs the operator's chart as docs/getting-started/install.md describes.
 func release(t *testing.T, c client.Client, args ...string) {
 	t.Helper()
-	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))
+	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: system})))
 	// Remove the objects that the kustomizations of other tests have left, because they do not
 	// belong to this release.
 	for _, u := range kustomize(t, "default") {
@@ -29,7 +28,7 @@ func release(t *testing.T, c client.Client, args ...string) {
 	t.Cleanup(func() {
 		mustHelm(t, "uninstall", name, "--ignore-not-found")
 		for _, secret := range []string{tokenSecret, gatewayName, caSecret, gatewayAPISecret} {
-			_ = c.Delete(context.WithoutCancel(t.Context()), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}})
+			_ = c.Delete(context.WithoutCancel(t.Context()), &corev1.Secret{Namespace: system, Name: secret})
 		}
 	})
 
@@ -110,8 +109,8 @@ func TestARollbackBringsNoRevokedTokenBack(t *testing.T) {
 // source, and does not change it.
 func TestTheChartTakesATokenThatIsThere(t *testing.T) {
 	c := newClient(t, config)
-	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))
-	mine := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: tokenSecret}, StringData: map[string]string{"token": "of-my-own-making"}}
+	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: system})))
+	mine := &corev1.Secret{Namespace: system, Name: tokenSecret, StringData: map[string]string{"token": "of-my-own-making"}}
 	must(t, c.Create(t.Context(), mine))
 
 	release(t, c)
@@ -136,7 +135,7 @@ func TestTheChartTakesATokenThatIsThere(t *testing.T) {
 // in this cluster.
 func TestTheDefinitionsSurviveTheirRelease(t *testing.T) {
 	c := newClient(t, config)
-	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))
+	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: system})))
 	p := proxy(newNamespace(t, c), "none")
 	must(t, c.Create(t.Context(), p))
 

@@ -38,7 +38,7 @@ func forOneNamespace(t *testing.T, watched string) []string {
 // create Pods there.
 func withPods(t *testing.T, c client.Client) []string {
 	t.Helper()
-	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: podsOnly}})))
+	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: podsOnly})))
 	return []string{"--set", "providers.kubernetes.enabled=true,providers.kubernetes.namespaces={" + podsOnly + "}"}
 }
 

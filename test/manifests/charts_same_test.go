@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/diff"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -92,7 +91,7 @@ func TestTheChartIsTheKustomization(t *testing.T) {
 	c := newClient(t, config)
 	install(t, c, "default") // creates the namespace
 	// The kustomize Deployment has fewer labels in its selector, and a selector cannot be changed.
-	must(t, c.Delete(t.Context(), &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: name}}))
+	must(t, c.Delete(t.Context(), &appsv1.Deployment{Namespace: system, Name: name}))
 
 	_, components := kustomizations(t)
 	for _, variant := range variants {

@@ -31,7 +31,7 @@ func TestHTTPSAndNamedTokens(t *testing.T) {
 		"egress-proxies-discovery-tls": {"tls.crt": cert, "tls.key": key},
 		"egress-proxies-tokens":        {"tokens.yaml": "tokens:\n- name: shop-crawler\n  token: 0123456789abcdef0123\n"},
 	} {
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: name}, StringData: data}
+		s := &corev1.Secret{Namespace: system, Name: name, StringData: data}
 		must(t, c.Create(t.Context(), s))
 		t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
 	}

@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -78,7 +77,7 @@ func TestGatewayAPI_UsesTLSWithTheComponent(t *testing.T) {
 	c := newClient(t, config)
 	install(t, c, "default")
 	for _, secret := range []string{gatewayName, gatewayAPISecret} {
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}}
+		s := &corev1.Secret{Namespace: system, Name: secret}
 		t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
 	}
 

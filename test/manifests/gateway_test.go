@@ -15,7 +15,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -31,7 +30,7 @@ const gatewayName = "egress-proxies-gateway"
 func (o objects) gatewayPod(t *testing.T) *corev1.Pod {
 	t.Helper()
 	d := find[appsv1.Deployment](t, o, "Deployment", gatewayName)
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: gatewayName, Labels: d.Spec.Template.Labels}, Spec: d.Spec.Template.Spec}
+	return &corev1.Pod{Namespace: d.Namespace, Name: gatewayName, Labels: d.Spec.Template.Labels, Spec: d.Spec.Template.Spec}
 }
 
 // gatewayToken returns the GATEWAY_TOKEN entry of the Pod's environment, if it has one.
@@ -55,7 +54,7 @@ func TestGateway_ConnectsToTheOperator(t *testing.T) {
 
 	cert, key := keyPair()
 	s := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "certificate"},
+		Namespace: system, Name: "certificate",
 		StringData: map[string]string{"tls.crt": cert, "tls.key": key, "ca.crt": cert},
 	}
 	must(t, c.Create(t.Context(), s))

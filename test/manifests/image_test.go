@@ -34,7 +34,7 @@ var operatorImage = sync.OnceValues(func() (v1.Image, error) {
 	if err := os.WriteFile(bundle, selfsigned.New(x509.Certificate{IsCA: true}).PEM, 0o600); err != nil {
 		return nil, err
 	}
-	return images.Operator(context.Background(), images.OperatorOptions{Arch: runtime.GOARCH, Stamp: images.Stamp{Version: "under-test"}, Roots: bundle})
+	return images.Operator(context.Background(), images.OperatorOptions{Arch: runtime.GOARCH, Version: "under-test", Roots: bundle})
 })
 
 // keyPair returns a certificate and its key in PEM form.

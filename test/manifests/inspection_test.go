@@ -19,7 +19,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -139,7 +138,7 @@ func TestInspection_WorksWithTheComponentAndKeepsItsSecrets(t *testing.T) {
 	c, o := newClient(t, config), kustomizeWith(t, "components/gateway", "components/inspection")
 	install(t, c, "default")
 	for _, secret := range []string{gatewayName, caSecret, gatewayAPISecret} {
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}}
+		s := &corev1.Secret{Namespace: system, Name: secret}
 		t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
 	}
 

@@ -8,14 +8,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 func TestInstallGuide_GoogleCloudGivesTheOperatorItsKey(t *testing.T) {
 	c := newClient(t, config)
 	release(t, c)
-	key := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "gcp-credentials"}}
+	key := &corev1.Secret{Namespace: system, Name: "gcp-credentials"}
 	t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), key) })
 
 	// The shared cluster has the namespace and the CRDs, and neither Google nor a running operator.

@@ -48,7 +48,7 @@ func TestTheWaysOfThePage(t *testing.T) {
 			if len(token.Data["token"]) < 16 {
 				t.Error("no token")
 			}
-			proxies := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "crawl.example.com/v1alpha1", Kind: "ProxyList"}}
+			proxies := &metav1.PartialObjectMetadataList{APIVersion: "crawl.example.com/v1alpha1", Kind: "ProxyList"}
 			must(t, c.List(t.Context(), proxies))
 			if len(proxies.Items) != 1 {
 				t.Errorf("%d Proxies", len(proxies.Items))
@@ -75,10 +75,10 @@ func TestTheWaysOfThePage(t *testing.T) {
 		}
 
 		for _, ns := range []string{"crawling", "monitoring"} {
-			must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})))
+			must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: ns})))
 		}
 		for _, secret := range []string{sshSecret, gatewayName, caSecret, gatewayAPISecret, "gcp-credentials", "egress-proxies-tokens", "egress-proxies-discovery-tls"} {
-			s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}}
+			s := &corev1.Secret{Namespace: system, Name: secret}
 			t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
 		}
 
@@ -131,7 +131,7 @@ func wantNothingLeft(t *testing.T, c client.Client) {
 		"apiextensions.k8s.io/v1 CustomResourceDefinition", "v1 Namespace", rbacv1.SchemeGroupVersion.String() + " ClusterRole", rbacv1.SchemeGroupVersion.String() + " ClusterRoleBinding",
 	} {
 		version, kind, _ := strings.Cut(kind, " ")
-		list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: version, Kind: kind + "List"}}
+		list := &metav1.PartialObjectMetadataList{APIVersion: version, Kind: kind + "List"}
 		must(t, c.List(t.Context(), list))
 		for _, o := range list.Items {
 			if strings.Contains(o.Name, "egress") || strings.Contains(o.Name, "crawl.example.com") {

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -30,7 +29,7 @@ func TestTheComponentForHypervisorsMountsTheKey(t *testing.T) {
 	if volume < 0 {
 		t.Fatalf("no volume %s in %+v", sshSecret, is.Volumes)
 	}
-	want := &corev1.SecretVolumeSource{SecretName: sshSecret, Optional: ptr.To(true), DefaultMode: ptr.To[int32](0o440)}
+	want := &corev1.SecretVolumeSource{SecretName: sshSecret, Optional: new(true), DefaultMode: ptr.To[int32](0o440)}
 	if got := is.Volumes[volume].Secret; !reflect.DeepEqual(got, want) {
 		t.Errorf("the volume is %+v, want %+v", got, want)
 	}
@@ -110,7 +109,7 @@ const (
 
 func TestMakeKVMSSHSecret(t *testing.T) {
 	c := newClient(t, config)
-	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))
+	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: system})))
 	elsewhere := newNamespace(t, c)
 	dir := t.TempDir()
 	file := func(name, text string) string {

@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -63,7 +62,7 @@ func TestLeaseStore_MountsOnlyTheCAOfASecret(t *testing.T) {
 
 // chartsClaim returns the name of the chart's claim, which is deleted when the test ends.
 func chartsClaim(t *testing.T, c client.Client) client.ObjectKey {
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "egress-proxies-leases"}}
+	claim := &corev1.PersistentVolumeClaim{Namespace: system, Name: "egress-proxies-leases"}
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		must(t, client.IgnoreNotFound(c.Delete(ctx, claim)))

@@ -43,7 +43,7 @@ type lifecycle struct {
 }
 
 func (l *lifecycle) create(name string, spec v1alpha1.ProxySpec) *v1alpha1.Proxy {
-	p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: name}, Spec: spec}
+	p := &v1alpha1.Proxy{Namespace: l.ns, Name: name, Spec: spec}
 	must(l.t, l.c.Create(l.t.Context(), p))
 	return p
 }
@@ -84,7 +84,7 @@ func (l *lifecycle) kubelet() {
 		pod.Status.Phase, pod.Status.PodIP, pod.Status.PodIPs = corev1.PodRunning, "127.0.83.9", []corev1.PodIP{{IP: "127.0.83.9"}}
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
-			Name: "squid", Ready: true, Started: ptr.To(true), State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
+			Name: "squid", Ready: true, Started: new(true), State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 		}}
 		must(l.t, client.IgnoreNotFound(l.c.Status().Update(l.t.Context(), pod)))
 	}
@@ -101,7 +101,7 @@ func TestTheRightsAreThoseThatAreUsed(t *testing.T) {
 
 	// Delete the Lease of an earlier operator, because this one would take it over instead of
 	// creating one.
-	must(t, client.IgnoreNotFound(c.Delete(t.Context(), &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: name}})))
+	must(t, client.IgnoreNotFound(c.Delete(t.Context(), &coordinationv1.Lease{Namespace: system, Name: name})))
 	_, before := requestsFrom(t, 0)
 	l := &lifecycle{t, c, newNamespace(t, c)}
 	l.exercise(o)
@@ -168,7 +168,7 @@ func (l *lifecycle) exercise(o objects) {
 		Placement: &v1alpha1.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"},
 	}
 
-	onHost := l.create("host", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-host", Port: ptr.To(int32(ports.Reserve(t))), Auth: auth, HealthCheck: probe})
+	onHost := l.create("host", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-host", Port: new(int32(ports.Reserve(t))), Auth: auth, HealthCheck: probe})
 	inPod := l.create("pod", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-pods", Auth: auth, HealthCheck: probe})
 	left := l.create("left", vm)
 	inCloud := l.create("cloud", vm)
@@ -176,7 +176,7 @@ func (l *lifecycle) exercise(o objects) {
 		Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.83.2", Port: *onHost.Spec.Port}, Auth: auth, HealthCheck: probe,
 	})
 
-	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: "pool"}, Spec: v1alpha1.ProxyPoolSpec{
+	pool := &v1alpha1.ProxyPool{Namespace: l.ns, Name: "pool", Spec: v1alpha1.ProxyPoolSpec{
 		Replicas: ptr.To[int32](1),
 		Template: v1alpha1.ProxyTemplate{Spec: v1alpha1.ProxyTemplateSpec{Provider: vm.Provider, Placement: vm.Placement, HealthCheck: probe}},
 	}}
@@ -197,14 +197,14 @@ func (l *lifecycle) exercise(o objects) {
 		return pool.Status.Replicas == 1
 	})
 
-	site := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: "shop"}, Spec: v1alpha1.SiteSpec{Hosts: []v1alpha1.SiteHost{"shop.example"}}}
+	site := &v1alpha1.Site{Namespace: l.ns, Name: "shop", Spec: v1alpha1.SiteSpec{Hosts: []v1alpha1.SiteHost{"shop.example"}}}
 	must(t, c.Create(t.Context(), site))
 	l.until("the status of the Site", func() bool {
 		must(t, c.Get(t.Context(), client.ObjectKeyFromObject(site), site))
 		return site.Status.ObservedGeneration > 0
 	})
 
-	budget := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: "daily"}}
+	budget := &v1alpha1.Budget{Namespace: l.ns, Name: "daily"}
 	budget.Spec = v1alpha1.BudgetSpec{Principals: []string{"another"}, Period: v1alpha1.BudgetPeriodDay, MaxBytes: "1G"}
 	must(t, c.Create(t.Context(), budget))
 	l.until("the status of the Budget", func() bool {

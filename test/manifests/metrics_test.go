@@ -12,7 +12,6 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -21,14 +20,14 @@ import (
 // accountWith returns a token of a new service account, which is bound to the cluster roles.
 func accountWith(t *testing.T, c client.Client, roles ...string) string {
 	t.Helper()
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-", Namespace: newNamespace(t, c)}}
+	account := &corev1.ServiceAccount{GenerateName: "scraper-", Namespace: newNamespace(t, c)}
 	must(t, c.Create(t.Context(), account))
 
 	for _, role := range roles {
 		binding := &rbacv1.ClusterRoleBinding{
-			ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"},
-			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
-			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: account.Namespace, Name: account.Name}},
+			GenerateName: "scraper-",
+			RoleRef:      rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
+			Subjects:     []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: account.Namespace, Name: account.Name}},
 		}
 		must(t, c.Create(t.Context(), binding))
 		t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), binding) })

@@ -14,7 +14,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -156,7 +155,7 @@ func (o objects) pod(t *testing.T, podName string) *corev1.Pod {
 	t.Helper()
 	d := o.deployment(t)
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: podName, Labels: d.Spec.Template.Labels, Annotations: d.Spec.Template.Annotations},
-		Spec:       *d.Spec.Template.Spec.DeepCopy(),
+		Namespace: d.Namespace, Name: podName, Labels: d.Spec.Template.Labels, Annotations: d.Spec.Template.Annotations,
+		Spec: *d.Spec.Template.Spec.DeepCopy(),
 	}
 }

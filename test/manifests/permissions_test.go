@@ -7,7 +7,6 @@ import (
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -101,7 +100,7 @@ func check(t *testing.T, c client.Client, want bool, rights []permission) {
 
 func TestRights(t *testing.T) {
 	c := newClient(t, config)
-	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "crawling"}})))
+	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{Name: "crawling"})))
 	for _, s := range []struct {
 		dir      string
 		grants   [][]permission

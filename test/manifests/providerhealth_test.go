@@ -71,9 +71,9 @@ func TestTheMonitorWorksWithItsRights(t *testing.T) {
 	role.ObjectMeta = metav1.ObjectMeta{Name: "monitor-alone"}
 	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), role)))
 	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "monitor-alone"},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "monitor-alone"},
-		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: "monitor-alone"}},
+		Name:     "monitor-alone",
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "monitor-alone"},
+		Subjects: []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: "monitor-alone"}},
 	})))
 
 	cfg := rest.CopyConfig(config)

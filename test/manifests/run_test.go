@@ -46,7 +46,7 @@ func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 
 	must(t, c.Create(t.Context(), credentials(ns)))
 	p := proxy(ns, "here")
-	p.Spec.Port, p.Spec.HealthCheck = ptr.To(int32(ports.Reserve(t))), &v1alpha1.HealthCheck{
+	p.Spec.Port, p.Spec.HealthCheck = new(int32(ports.Reserve(t))), &v1alpha1.HealthCheck{
 		URL: origin.URL, ExpectedStatus: ptr.To[int32](http.StatusNoContent), Interval: v1alpha1.NewDuration(time.Second),
 	}
 	must(t, c.Create(t.Context(), p))
@@ -136,21 +136,21 @@ func TestPodsTakeTheComponent(t *testing.T) {
 
 func newNamespace(t *testing.T, c client.Client) string {
 	t.Helper()
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "manifests-"}}
+	ns := &corev1.Namespace{GenerateName: "manifests-"}
 	must(t, c.Create(t.Context(), ns))
 	return ns.Name
 }
 
 func credentials(namespace string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "credentials", Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue}},
-		Type:       corev1.SecretTypeBasicAuth, StringData: map[string]string{"username": "crawler", "password": "pass-w0rd"},
+		Namespace: namespace, Name: "credentials", Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
+		Type: corev1.SecretTypeBasicAuth, StringData: map[string]string{"username": "crawler", "password": "pass-w0rd"},
 	}
 }
 
 func proxy(namespace, provider string) *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "berlin"},
+		Namespace: namespace, Name: "berlin",
 		Spec: v1alpha1.ProxySpec{
 			Mode: v1alpha1.ModeManaged, Provider: provider, Auth: &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "credentials"}},
 		},

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -92,7 +91,7 @@ func (x *meteredCrawl) addPricedVendor(scheme string) *demovendor.Vendor {
 // about to refill.
 func (x *meteredCrawl) addBudget(name, spec string) *v1alpha1.Budget {
 	x.Helper()
-	b := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name}}
+	b := &v1alpha1.Budget{Namespace: x.ns, Name: name}
 	fatal(x.T, yaml.UnmarshalStrict([]byte(spec), &b.Spec))
 	if _, end := budget.Period(b.Spec.Period).Around(time.Now()); time.Until(end) < 3*time.Minute {
 		x.Skip("the Budget's period would end during the test")

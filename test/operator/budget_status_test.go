@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	eventsv1 "k8s.io/api/events/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -21,7 +20,7 @@ import (
 
 func (w *world) createBudget(name, spec string) *v1alpha1.Budget {
 	w.Helper()
-	b := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: name}}
+	b := &v1alpha1.Budget{Namespace: w.ns, Name: name}
 	fatal(w.T, yaml.UnmarshalStrict([]byte(spec), &b.Spec))
 	fatal(w.T, w.c.Create(w.Context(), b))
 	return b

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -164,7 +163,7 @@ func (x *crawl) removeSitesAndBudgets() {
 func (x *crawl) wantMistypedProviderReported() {
 	x.Helper()
 	x.add("mistyped", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "typo"})
-	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: "mistyped"}}
+	pool := &v1alpha1.ProxyPool{Namespace: x.ns, Name: "mistyped"}
 	pool.Spec.Replicas, pool.Spec.Template.Spec.Provider = new(int32(1)), "typo"
 	fatal(x.T, x.c.Create(x.Context(), pool))
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -149,7 +148,7 @@ func TestPartition_ALeaderChangesNothingAfterItsTerm(t *testing.T) {
 	fatal(t, r.c.Patch(t.Context(), r.proxy("orphan"), mergePatch(`{"metadata":{"finalizers":null}}`)))
 	r.remove("orphan")
 	fatal(t, r.c.Patch(t.Context(), r.proxy("expired"), mergePatch(`{"metadata":{"labels":{"`+v1alpha1.LabelLifetime+`":"1s"}}}`)))
-	fatal(t, r.c.Delete(t.Context(), &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: r.named("cloud")}}))
+	fatal(t, r.c.Delete(t.Context(), &v1alpha1.ProviderHealth{Name: r.named("cloud")}))
 
 	hasHealth := func() bool { return strings.HasPrefix(r.health("cloud", v1alpha1.ConditionReady), "True") }
 	// The observer keeps listing instances once a second, so 35 lists span three sweeps of the

@@ -45,7 +45,7 @@ func (w *world) registerWebhook() {
 	w.Cleanup(server.Close)
 
 	configuration := &registrationv1.MutatingWebhookConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: w.ns},
+		Name: w.ns,
 		Webhooks: []registrationv1.MutatingWebhook{{
 			Name: "proxies.policy.example.com",
 			ClientConfig: registrationv1.WebhookClientConfig{
@@ -54,7 +54,7 @@ func (w *world) registerWebhook() {
 			},
 			Rules: []registrationv1.RuleWithOperations{{
 				Operations: []registrationv1.OperationType{registrationv1.Create, registrationv1.Update},
-				Rule:       registrationv1.Rule{APIGroups: []string{v1alpha1.Group}, APIVersions: []string{"*"}, Resources: []string{"proxies"}},
+				APIGroups:  []string{v1alpha1.Group}, APIVersions: []string{"*"}, Resources: []string{"proxies"},
 			}},
 			NamespaceSelector:       &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: w.ns}},
 			SideEffects:             new(registrationv1.SideEffectClassNone),

@@ -14,7 +14,6 @@ import (
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -28,8 +27,8 @@ import (
 // createPool creates a pool of the crawl's provider, and waits until it is Ready.
 func (x *crawl) createPool(spec string) *v1alpha1.ProxyPool {
 	x.Helper()
-	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: "de"}}
-	pool.Spec.Template.Spec = v1alpha1.ProxyTemplateSpec{Provider: x.ns, Port: ptr.To(int32(x.port)), HealthCheck: &v1alpha1.HealthCheck{URL: x.origin}}
+	pool := &v1alpha1.ProxyPool{Namespace: x.ns, Name: "de"}
+	pool.Spec.Template.Spec = v1alpha1.ProxyTemplateSpec{Provider: x.ns, Port: new(int32(x.port)), HealthCheck: &v1alpha1.HealthCheck{URL: x.origin}}
 	fatal(x.T, yaml.UnmarshalStrict([]byte(spec), &pool.Spec))
 	fatal(x.T, x.c.Create(x.Context(), pool))
 	x.awaitPool(pool, "is Ready", func([]v1alpha1.Proxy) bool { return true })
@@ -191,7 +190,7 @@ func TestPool_AnOperatorThatCannotWatchPoolsSaysSoOnceAndRecovers(t *testing.T) 
 				return nil
 			})
 
-			pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "de"}}
+			pool := &v1alpha1.ProxyPool{Namespace: w.ns, Name: "de"}
 			pool.Spec.Replicas, pool.Spec.Template.Spec.Provider = ptr.To[int32](0), "none"
 			fatal(t, c.Create(t.Context(), pool))
 

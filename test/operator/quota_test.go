@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -21,16 +20,16 @@ func TestQuota_WithoutUsageDoesNotFailAProxy(t *testing.T) {
 	const rejection = "status unknown for quota"
 	w := newWorld(t)
 	quota := &corev1.ResourceQuota{
-		ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "new"},
-		Spec:       corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: resource.MustParse("10")}},
+		Namespace: w.ns, Name: "new",
+		Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: resource.MustParse("10")}},
 	}
 	fatal(t, w.c.Create(t.Context(), quota))
 	quota.Status.Hard = quota.Spec.Hard
 	fatal(t, w.c.Status().Update(t.Context(), quota))
 	eventually.True(t, "the API server enforces the quota", func() bool {
 		return strings.Contains(fmt.Sprint(w.c.Create(t.Context(), &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "trial"},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "trial", Image: "trial"}}},
+			Namespace: w.ns, Name: "trial",
+			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "trial", Image: "trial"}}},
 		}, client.DryRunAll)), rejection)
 	})
 

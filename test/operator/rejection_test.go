@@ -10,7 +10,6 @@ import (
 	registrationv1 "k8s.io/api/admissionregistration/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -59,7 +58,7 @@ func (w *world) poolCondition(pool *v1alpha1.ProxyPool, kind string) func() stri
 
 // addPool creates a pool of one member, and does not wait for it.
 func (w *world) addPool() *v1alpha1.ProxyPool {
-	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "de"}}
+	pool := &v1alpha1.ProxyPool{Namespace: w.ns, Name: "de"}
 	pool.Spec.Replicas = new(int32(1))
 	pool.Spec.Template.Spec = v1alpha1.ProxyTemplateSpec{
 		Provider: w.ns, Port: new(int32(w.port)), HealthCheck: &v1alpha1.HealthCheck{URL: w.origin},

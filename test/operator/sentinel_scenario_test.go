@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
@@ -95,7 +93,7 @@ func (x *secretsWorld) createFleet() {
 	x.plant("ext", x.external(noContent))
 
 	// The API server rejects an endpoint that contains a secret, so no operator sees it.
-	bad := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: "bad"}, Spec: v1alpha1.ProxySpec{
+	bad := &v1alpha1.Proxy{Namespace: x.ns, Name: "bad", Spec: v1alpha1.ProxySpec{
 		Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "user:" + x.s.at("an endpoint") + "@192.0.2.1", Port: 3128},
 	}}
 	if err := x.c.Create(t.Context(), bad); err == nil {

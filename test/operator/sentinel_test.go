@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
@@ -41,7 +40,7 @@ func newSecretsWorld(t *testing.T) *secretsWorld {
 
 	fatal(t, x.c.Create(t.Context(), x.credentials(s.at("a user"), s.at("a password"))))
 	fatal(t, x.c.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: "user-data", Labels: map[string]string{v1alpha1.LabelCloudInit: v1alpha1.LabelValueTrue}},
+		Namespace: x.ns, Name: "user-data", Labels: map[string]string{v1alpha1.LabelCloudInit: v1alpha1.LabelValueTrue},
 		StringData: map[string]string{"user-data": "#cloud-config\n# " + s.at("a cloud-init") + " for ${PROXY_USERNAME} and ${PROXY_PASSWORD}\n"},
 	}))
 

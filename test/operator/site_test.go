@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -21,7 +20,7 @@ import (
 
 func (w *world) addSite(name, spec string) *v1alpha1.Site {
 	w.Helper()
-	s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: name}}
+	s := &v1alpha1.Site{Namespace: w.ns, Name: name}
 	fatal(w.T, yaml.UnmarshalStrict([]byte(spec), &s.Spec))
 	fatal(w.T, w.c.Create(w.Context(), s))
 	return s

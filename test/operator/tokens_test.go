@@ -119,7 +119,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 
 // complaints counts the logged errors about the token file that contain the text what.
 func (p *operatorProcess) complaints(what string) (n int) {
-	for _, line := range strings.Split(p.log.String(), "\n") {
+	for line := range strings.SplitSeq(p.log.String(), "\n") {
 		if strings.Contains(line, `"level":"error"`) && strings.Contains(line, "stay in force") && strings.Contains(line, what) {
 			n++
 		}

@@ -84,7 +84,7 @@ func cluster(t *testing.T) client.WithWatch {
 
 func newNamespace(t *testing.T, c client.Client) string {
 	t.Helper()
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "binary-"}}
+	ns := &corev1.Namespace{GenerateName: "binary-"}
 	fatal(t, c.Create(t.Context(), ns))
 	return ns.Name
 }
@@ -106,7 +106,7 @@ func (w *world) startWith(env []string, args ...string) *operatorProcess {
 
 // proxy returns an object that has only its name.
 func (w *world) proxy(name string) *v1alpha1.Proxy {
-	return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: name}}
+	return &v1alpha1.Proxy{Namespace: w.ns, Name: name}
 }
 
 // add creates a Proxy that is probed every second, unless one of the changes overrides that.
@@ -158,8 +158,8 @@ func authenticated(s *v1alpha1.ProxySpec) {
 
 func (w *world) credentials(username, password string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "auth", Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue}},
-		Type:       corev1.SecretTypeBasicAuth, StringData: map[string]string{"username": username, "password": password},
+		Namespace: w.ns, Name: "auth", Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
+		Type: corev1.SecretTypeBasicAuth, StringData: map[string]string{"username": username, "password": password},
 	}
 }
 

@@ -27,9 +27,8 @@ func distantList(entries, pages int) *setup {
 	s.pageTime = 200 * time.Millisecond
 	s.jitter = 0.2
 	s.model = always(nil)
-	s.flaky = &flakyExits{Profile: flakyproxy.Profile{
-		Name: "distant", RoundTripMillis: flakyproxy.LogNormal{Median: 150}, Silence: time.Minute,
-	}}
+	s.flaky = &flakyExits{
+		Name: "distant", RoundTripMillis: flakyproxy.LogNormal{Median: 150}, Silence: time.Minute}
 	return s
 }
 

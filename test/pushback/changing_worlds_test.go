@@ -41,10 +41,9 @@ type changingWorld struct {
 }
 
 func newChangingWorld(seed int, demand float64) *changingWorld {
-	c := &changingWorld{demand: demand, setup: setup{
+	c := &changingWorld{demand: demand,
 		seed: seed, random: rand.New(rand.NewPCG(uint64(seed), 10)), listed: true, members: 4, gateways: 1, pages: math.MaxInt,
-		pageTime: 200 * time.Millisecond, jitter: 0.2, roundTrip: 20 * time.Millisecond, clients: int(math.Ceil(demand / 2)),
-	}}
+		pageTime: 200 * time.Millisecond, jitter: 0.2, roundTrip: 20 * time.Millisecond, clients: int(math.Ceil(demand / 2))}
 
 	var began time.Time
 	c.model = func(v *visit) *rejection {

@@ -254,8 +254,8 @@ func (s *setup) request(client, page int) *message.Request {
 	}
 
 	req := &message.Request{
-		Head:        message.Head{Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}},
-		Destination: message.Destination{Host: host, Address: host + ":80"}, Authority: host, Path: path, Client: message.NoClient{},
+		Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}},
+		Host: host, Address: host + ":80", Authority: host, Path: path, Client: message.NoClient{},
 	}
 	if s.cookies || s.cookieEvery > 0 && page%s.cookieEvery == 0 {
 		req.Fields = append(req.Fields, message.Field{Name: "Cookie", Value: "id=1"})

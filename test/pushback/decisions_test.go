@@ -194,7 +194,7 @@ func TestDecisionsAreCountedByTheTrueCauseOfTheirRejection(t *testing.T) {
 	const rule = "Plan/limit"
 	log := newDecisionLog()
 	decide := func(path string) {
-		log.before(nil)(blocks.Traced{Rule: rule, Subject: blocks.Subject{Exit: "ns/a", Path: path}})
+		log.before(nil)(blocks.Traced{Rule: rule, Exit: "ns/a", Path: path})
 	}
 
 	log.visit(&visit{address: "a#1", cause: aLimit}, "/limited", forbidden)

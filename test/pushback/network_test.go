@@ -123,7 +123,7 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	conn.received.Add(int64(headBytes + size))
 	a.User.Received()
 	// The content is left out, to save time.
-	return &message.Response{Head: message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields, Length: int64(size)}, Body: &message.Buffer{}}, nil
+	return &message.Response{Status: r.status, Fields: r.with("Content-Type", "text/html").fields, Length: int64(size), Body: &message.Buffer{}}, nil
 }
 
 // addressOf returns the address of a fixed proxy, or of an ID of the vendor.
@@ -159,7 +159,7 @@ func (s *sites) respond(ctx context.Context, v *visit, r *rejection, seen audit.
 		r = s.render(ctx, v)
 	}
 
-	if wait, err := strconv.Atoi(valueOf(&message.Response{Head: message.Head{Fields: r.fields}}, "Retry-After")); err == nil {
+	if wait, err := strconv.Atoi(valueOf(&message.Response{Fields: r.fields}, "Retry-After")); err == nil {
 		s.log.StatesEnd(time.Now().Add(time.Duration(wait) * time.Second))
 	}
 	return r.with(audit.VisitField, number)

@@ -129,5 +129,5 @@ func TestPromises(t *testing.T) {
 // steadyExits returns exits that never fail and all have the same speed. Unlike the exits of other
 // worlds, they carry the content of pages.
 func steadyExits() *flakyExits {
-	return &flakyExits{Profile: flakyproxy.Profile{Name: "steady", RoundTripMillis: flakyproxy.LogNormal{Median: 20}}}
+	return &flakyExits{Name: "steady", RoundTripMillis: flakyproxy.LogNormal{Median: 20}}
 }

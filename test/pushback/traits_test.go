@@ -49,11 +49,9 @@ type traits struct {
 func generate(seed int) *traits {
 	random := rand.New(rand.NewPCG(uint64(seed), 2))
 	g := &traits{
-		setup: setup{
-			seed:   seed,
-			random: random, listed: true, watched: true, gateways: 1, members: pick(random, 4, 8, 20, 50), clients: pick(random, 4, 8, 16, 32),
-			pageTime: seconds(uniform(random, 0.3, 0.8)), jitter: 0.2, roundTrip: pick(random, 20*time.Millisecond, 150*time.Millisecond),
-		},
+		seed:   seed,
+		random: random, listed: true, watched: true, gateways: 1, members: pick(random, 4, 8, 20, 50), clients: pick(random, 4, 8, 16, 32),
+		pageTime: seconds(uniform(random, 0.3, 0.8)), jitter: 0.2, roundTrip: pick(random, 20*time.Millisecond, 150*time.Millisecond),
 		key:         weighted(random, []int{50, 15, 12, 12, 11}, byAddress, bySomeAddresses, byEverybody, byLogin, byNothing),
 		status:      weighted(random, []int{50, 20, 20, 10}, 429, 403, 503, 0),
 		announces:   weighted(random, []int{50, 40, 10}, saysNothing, saysTruth, saysFiveSeconds),

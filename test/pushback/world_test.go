@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -166,8 +167,8 @@ func (w *world) background(f func(context.Context)) {
 }
 
 func (w *world) stop() {
-	for i := len(w.stops) - 1; i >= 0; i-- {
-		w.stops[i]()
+	for _, v := range slices.Backward(w.stops) {
+		v()
 	}
 	w.running.Wait()
 	w.audit()

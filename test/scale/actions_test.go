@@ -76,8 +76,8 @@ func (w *world) add(i int, change ...func(*v1alpha1.Proxy)) types.NamespacedName
 	w.t.Helper()
 	key := nth(i)
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, UID: types.UID(fmt.Sprintf("6f1c3d1e-0000-4000-8000-%012d", i))},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: entry},
+		Namespace: key.Namespace, Name: key.Name, UID: types.UID(fmt.Sprintf("6f1c3d1e-0000-4000-8000-%012d", i)),
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: entry},
 	}
 	for _, f := range change {
 		f(p)
@@ -152,17 +152,17 @@ func ready(p *v1alpha1.Proxy) bool {
 // cloudInitSecret returns a labelled Secret with user-data.
 func cloudInitSecret(name, userData string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{v1alpha1.LabelCloudInit: v1alpha1.LabelValueTrue}},
-		Data:       map[string][]byte{v1alpha1.DefaultCloudInitKey: []byte(userData)},
+		Namespace: namespace, Name: name, Labels: map[string]string{v1alpha1.LabelCloudInit: v1alpha1.LabelValueTrue},
+		Data: map[string][]byte{v1alpha1.DefaultCloudInitKey: []byte(userData)},
 	}
 }
 
 // authSecret returns a labelled Secret with credentials.
 func authSecret(name, password string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: "auth", Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue}},
-		Type:       corev1.SecretTypeBasicAuth,
-		Data:       map[string][]byte{corev1.BasicAuthUsernameKey: []byte("crawler"), corev1.BasicAuthPasswordKey: []byte(password)},
+		Namespace: namespace, Name: name, UID: "auth", Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
+		Type: corev1.SecretTypeBasicAuth,
+		Data: map[string][]byte{corev1.BasicAuthUsernameKey: []byte("crawler"), corev1.BasicAuthPasswordKey: []byte(password)},
 	}
 }
 

@@ -72,7 +72,7 @@ func (l lister) List(o metav1.ListOptions) (runtime.Object, error) {
 func (l lister) ListWithContext(context.Context, metav1.ListOptions) (runtime.Object, error) {
 	all, version := l.server.list(l.kind)
 	if l.kind == kindSecret {
-		list := &corev1.SecretList{ListMeta: metav1.ListMeta{ResourceVersion: version}}
+		list := &corev1.SecretList{ResourceVersion: version}
 		for _, o := range all {
 			if l.wants(o) {
 				list.Items = append(list.Items, *o.DeepCopyObject().(*corev1.Secret))
@@ -80,7 +80,7 @@ func (l lister) ListWithContext(context.Context, metav1.ListOptions) (runtime.Ob
 		}
 		return list, nil
 	}
-	list := &v1alpha1.ProxyList{ListMeta: metav1.ListMeta{ResourceVersion: version}}
+	list := &v1alpha1.ProxyList{ResourceVersion: version}
 	for _, o := range all {
 		list.Items = append(list.Items, *o.DeepCopyObject().(*v1alpha1.Proxy))
 	}

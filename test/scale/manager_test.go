@@ -3,7 +3,6 @@ package scale
 import (
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -39,7 +38,7 @@ func (m *stubManager) GetLogger() logr.Logger { return logr.Discard() }
 // GetControllerOptions implements ctrl.Manager. Worlds share the process, so the controller's name
 // is not unique in it.
 func (m *stubManager) GetControllerOptions() config.Controller {
-	return config.Controller{SkipNameValidation: ptr.To(true), RecoverPanic: ptr.To(false)}
+	return config.Controller{SkipNameValidation: new(true), RecoverPanic: new(false)}
 }
 
 // Add implements ctrl.Manager.

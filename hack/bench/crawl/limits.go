@@ -103,7 +103,7 @@ func (s *system) autoscale(ctx context.Context, name string) error {
 		return err
 	}
 	const patch = `{"spec": {"replicas": null, "autoscaling": {"minReplicas": 1, "maxReplicas": 6, "loadPerProxy": 10}}}`
-	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: name}}
+	pool := &v1alpha1.ProxyPool{Namespace: metav1.NamespaceDefault, Name: name}
 	return c.Patch(ctx, pool, kube.RawPatch(types.MergePatchType, []byte(patch)))
 }
 

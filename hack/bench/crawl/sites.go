@@ -107,7 +107,7 @@ func createSites(ctx context.Context, c kube.Client) error {
 	err := harness.Each(ctx, siteCount, 8, func(i int) error {
 		name := fmt.Sprintf("shop-%05d.example", i)
 		s := &v1alpha1.Site{
-			ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: name, Labels: map[string]string{"team": "shops"}},
+			Namespace: metav1.NamespaceDefault, Name: name, Labels: map[string]string{"team": "shops"},
 			Spec: v1alpha1.SiteSpec{
 				Hosts: []v1alpha1.SiteHost{v1alpha1.SiteHost(name)}, RateLimit: v1alpha1.SiteRateLimit{Total: "20/s", PerExit: "30/m"},
 			},

@@ -84,7 +84,7 @@ func (w *world) followSpider(output io.Reader) (result, error) {
 		}
 		switch e.Kind {
 		case "ask":
-			w.log.Ask(audit.Request{Message: audit.Message{Method: http.MethodGet, Host: e.Host, URL: e.Path}})
+			w.log.Ask(audit.Request{Method: http.MethodGet, Host: e.Host, URL: e.Path})
 		case "answer":
 			w.log.Answer(e.Number, e.Status, e.Visit)
 		case "end":

@@ -38,9 +38,8 @@ func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 	objects := make([]*v1alpha1.Proxy, w.n)
 	err = harness.Each(ctx, w.n, bareWorkers, func(i int) error {
 		like := samples[i%2].DeepCopy()
-		objects[i] = &v1alpha1.Proxy{Spec: like.Spec, ObjectMeta: metav1.ObjectMeta{
-			Namespace: bareNamespace, Name: fmt.Sprint("proxy-", i), Labels: like.Labels, Annotations: like.Annotations, OwnerReferences: like.OwnerReferences,
-		}}
+		objects[i] = &v1alpha1.Proxy{Spec: like.Spec,
+			Namespace: bareNamespace, Name: fmt.Sprint("proxy-", i), Labels: like.Labels, Annotations: like.Annotations, OwnerReferences: like.OwnerReferences}
 		if like.Managed() {
 			return nil // A managed Proxy is created by the first write of its sequence.
 		}
@@ -113,7 +112,7 @@ func (w *world) replay(ctx context.Context, p *v1alpha1.Proxy, sequence []write)
 func (w *world) writeEvents(ctx context.Context, p *v1alpha1.Proxy, n int) error {
 	for range n {
 		err := w.client.Create(ctx, &eventsv1.Event{
-			ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, GenerateName: p.Name}, EventTime: metav1.NowMicro(),
+			Namespace: p.Namespace, GenerateName: p.Name, EventTime: metav1.NowMicro(),
 			Regarding: corev1.ObjectReference{Kind: "Proxy", Namespace: p.Namespace, Name: p.Name, UID: p.UID},
 			Type:      corev1.EventTypeNormal, Reason: v1alpha1.ReasonReady, Action: "Probe", ReportingController: "bare", ReportingInstance: "bare",
 		})

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
@@ -36,10 +34,10 @@ func (w *world) create(ctx context.Context) error {
 }
 
 func (w *world) pool(i int) *v1alpha1.ProxyPool {
-	p := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: poolsNamespace, Name: project(i)}}
-	p.Spec.Replicas = ptr.To(int32(w.n / 2 / projects))
+	p := &v1alpha1.ProxyPool{Namespace: poolsNamespace, Name: project(i)}
+	p.Spec.Replicas = new(int32(w.n / 2 / projects))
 	s := &p.Spec.Template.Spec
-	s.Provider, s.Port = project(i), ptr.To(int32(w.port))
+	s.Provider, s.Port = project(i), new(int32(w.port))
 	s.Placement = &v1alpha1.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"}
 	s.Attributes = map[string]v1alpha1.AttributeValue{"country": v1alpha1.AttributeValue(countries()[i%len(countries())])}
 	s.HealthCheck = &v1alpha1.HealthCheck{URL: w.probeURL}
@@ -67,7 +65,7 @@ func (w *world) importList(ctx context.Context, list int) error {
 
 func (w *world) createNamespaces(ctx context.Context) error {
 	for _, name := range []string{poolsNamespace, importedNamespace, bareNamespace} {
-		if err := w.client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+		if err := w.client.Create(ctx, &corev1.Namespace{Name: name}); err != nil {
 			return err
 		}
 	}

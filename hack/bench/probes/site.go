@@ -22,7 +22,7 @@ type route struct {
 }
 
 // unusedRoute is the route for probes that open no connection.
-var unusedRoute = route{ports: ports{Proxy: 3128, Dropping: 3129}}
+var unusedRoute = route{Proxy: 3128, Dropping: 3129}
 
 func startSite(ctx context.Context) (*site, error) {
 	s := &site{}

@@ -141,7 +141,7 @@ func TestTheOperatorsImage(t *testing.T) {
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
 	must(t, os.WriteFile(bundle, append([]byte("# a comment\n"), certificate()...), 0o600))
 	date := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	o := OperatorOptions{Arch: "amd64", Stamp: Stamp{Version: "v1.2.3", Revision: "abc", Date: date.Format(time.RFC3339)}, Roots: bundle}
+	o := OperatorOptions{Arch: "amd64", Version: "v1.2.3", Revision: "abc", Date: date.Format(time.RFC3339), Roots: bundle}
 
 	img := operatorOf(t, o, "it: ")
 	if digest(t, img) != digest(t, operatorOf(t, o, "it: ")) {
@@ -201,7 +201,7 @@ func TestTheOperatorsImage(t *testing.T) {
 
 func TestAnIndexHasEachArchitectureAndTheImagesAnnotations(t *testing.T) {
 	image := func(_ context.Context, o OperatorOptions) (v1.Image, error) { return operatorOf(t, o, ""), nil }
-	index, err := Index(t.Context(), image, OperatorOptions{Stamp: Stamp{Version: "v1.2.3"}}, "amd64", "arm64")
+	index, err := Index(t.Context(), image, OperatorOptions{Version: "v1.2.3"}, "amd64", "arm64")
 	must(t, err)
 	m, err := index.IndexManifest()
 	must(t, err)

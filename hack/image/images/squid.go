@@ -96,7 +96,7 @@ func ldd(ctx context.Context, program string) (libraries []string, err error) {
 		if strings.Contains(line, "not found") {
 			return nil, fmt.Errorf("ldd %s: %s", program, strings.TrimSpace(line))
 		}
-		for _, field := range strings.Fields(line) {
+		for field := range strings.FieldsSeq(line) {
 			if strings.HasPrefix(field, "/") {
 				libraries = append(libraries, field)
 			}

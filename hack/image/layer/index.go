@@ -25,7 +25,7 @@ func Index(annotations map[string]string, images ...v1.Image) (v1.ImageIndex, er
 			return nil, err
 		}
 		out = mutate.AppendManifests(out, mutate.IndexAddendum{
-			Add: runnable{img}, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: c.OS, Architecture: c.Architecture}},
+			Add: runnable{img}, Platform: &v1.Platform{OS: c.OS, Architecture: c.Architecture},
 		})
 	}
 

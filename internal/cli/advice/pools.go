@@ -70,7 +70,7 @@ func CapacityWarning(pool *v1alpha1.ProxyPool, limit, taken int) string {
 	strategy := ptr.Deref(pool.Spec.Strategy, v1alpha1.Strategy{})
 	// The API server rejects the values for which these fail.
 	surge, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(strategy.MaxSurge,
-		ptr.To(intstr.FromString(v1alpha1.DefaultMaxSurge))), size, true)
+		new(intstr.FromString(v1alpha1.DefaultMaxSurge))), size, true)
 	unavailable, _ := intstr.GetScaledValueFromIntOrPercent(strategy.MaxUnavailable, size, false)
 	room := max(limit-taken, 0)
 	var effect string

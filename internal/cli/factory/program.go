@@ -60,15 +60,16 @@ func (in *Installation) Self() string {
 
 // DeleteCommandLine returns the command that deletes o, with the flags by which this run has found it.
 func (in *Installation) DeleteCommandLine(kind string, o kube.Object) string {
-	line := in.Self() + " delete " + kind + " " + o.GetName()
+	var line strings.Builder
+	line.WriteString(in.Self() + " delete " + kind + " " + o.GetName())
 	for _, flag := range [][2]string{
 		{"kubeconfig", in.flags.kubeconfig},
 		{"context", in.flags.context},
 		{"namespace", in.flags.namespace},
 	} {
 		if flag[1] != "" {
-			line += " --" + flag[0] + " " + output.ShellQuote(flag[1])
+			line.WriteString(" --" + flag[0] + " " + output.ShellQuote(flag[1]))
 		}
 	}
-	return line
+	return line.String()
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -117,8 +116,8 @@ func (l *Limits) addRates(objects *embedded.Objects, namespace string, notes io.
 
 	if !coversAnyHost {
 		objects.Sites = append(objects.Sites, &v1alpha1.Site{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: diagnosis.SiteOfRateFlags},
-			Spec:       v1alpha1.SiteSpec{Hosts: []v1alpha1.SiteHost{site.AnyHost}, RateLimit: l.Rates},
+			Namespace: namespace, Name: diagnosis.SiteOfRateFlags,
+			Spec: v1alpha1.SiteSpec{Hosts: []v1alpha1.SiteHost{site.AnyHost}, RateLimit: l.Rates},
 		})
 	}
 }
@@ -155,7 +154,7 @@ func (l *Limits) addBudget(objects *embedded.Objects, namespace string, list *im
 		output.Warn(notes, fmt.Sprintf("--budget allows only %d bytes; a cost has no suffix", bytes))
 	}
 
-	b := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: budget.RunName}}
+	b := &v1alpha1.Budget{Namespace: namespace, Name: budget.RunName}
 	l.Budget.ApplyTo(&b.Spec)
 	objects.Budgets = append(objects.Budgets, b)
 	return nil

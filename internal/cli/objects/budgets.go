@@ -14,7 +14,7 @@ import (
 
 // NewBudget returns a Budget without a namespace, for the proxies that match selector.
 func NewBudget(name string, selector map[string]string, limit pricing.Limit) *v1alpha1.Budget {
-	b := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	b := &v1alpha1.Budget{Name: name}
 	b.Spec.Selector = map[string]v1alpha1.AttributeValue{}
 	for key, value := range selector {
 		b.Spec.Selector[key] = v1alpha1.AttributeValue(value)

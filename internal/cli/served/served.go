@@ -165,8 +165,8 @@ func ListProxies(ctx context.Context, c *client.Client, namespace string) (all [
 		}
 
 		all = append(all, v1alpha1.Proxy{
-			ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
-			Spec:       spec,
+			Namespace: p.Namespace, Name: p.Name,
+			Spec: spec,
 		})
 	}
 	return all, nil

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -175,7 +174,7 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 		return err
 	}
 
-	saved := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: b.UID}}
+	saved := &v1alpha1.Budget{Namespace: b.Namespace, Name: b.Name, UID: b.UID}
 	err = c.Manager.GetClient().Status().Patch(ctx, saved, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlapObject(saved), err)
 	rejection.Report(c.Events, v1alpha1.KindBudget, b, "writing the status", err)

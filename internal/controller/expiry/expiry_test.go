@@ -27,7 +27,7 @@ func TestOnlyExpiredProxiesOutsidePoolsAreDeleted(t *testing.T) {
 		"expired": "10m", "young": "11m", "malformed": "600", "zero": "0s", "member": "10m", "unlabelled": "",
 	} {
 		p := &v1alpha1.Proxy{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, CreationTimestamp: metav1.NewTime(created)},
+			Namespace: "ns", Name: name, CreationTimestamp: metav1.NewTime(created),
 		}
 		if lifetime != "" {
 			p.Labels = map[string]string{v1alpha1.LabelLifetime: lifetime}

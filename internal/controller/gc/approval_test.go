@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -29,7 +28,7 @@ func isHealth(obj client.Object) bool {
 // object is named after the rig's namespace, and reads of "cloud" are redirected to it.
 func (x *rig) health() *v1alpha1.ProviderHealth {
 	x.t.Helper()
-	h := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.ns}}
+	h := &v1alpha1.ProviderHealth{Name: x.ns}
 	must(x.t, x.client.Create(x.t.Context(), h))
 	x.live.get = func(ctx context.Context, key client.ObjectKey, obj client.Object) error {
 		if isHealth(obj) && key == (types.NamespacedName{Name: cloud}) {
@@ -44,7 +43,7 @@ func (x *rig) health() *v1alpha1.ProviderHealth {
 func (x *rig) approve(value string) {
 	x.t.Helper()
 	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %q}}}`, "crawl.example.com/gc-approve", value)
-	h := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.ns}}
+	h := &v1alpha1.ProviderHealth{Name: x.ns}
 	must(x.t, x.client.Patch(x.t.Context(), h, client.RawPatch(types.MergePatchType, patch)))
 }
 

@@ -92,7 +92,7 @@ func (c *Collector) breaker(
 // resourceVersion, which would prevent Events from being aggregated. If the object does not exist,
 // the reference has only the name.
 func regarding(name string, health *metav1.PartialObjectMetadata) *metav1.PartialObjectMetadata {
-	about := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	about := &metav1.PartialObjectMetadata{Name: name}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProviderHealth"))
 	if health != nil {
 		about.UID = health.UID

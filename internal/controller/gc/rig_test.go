@@ -13,7 +13,6 @@ import (
 	"github.com/go-logr/logr/funcr"
 	"github.com/google/uuid"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -68,7 +67,7 @@ func newRig(t *testing.T, opts providertest.BackendOptions, change ...func(*gc.O
 	c, err := client.New(controlplane.Config(t), client.Options{Scheme: scheme})
 	must(t, err)
 
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "gc-"}}
+	ns := &corev1.Namespace{GenerateName: "gc-"}
 	must(t, c.Create(t.Context(), ns))
 	clk := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
 	x := &rig{
@@ -111,8 +110,8 @@ func (x *rig) entry(name string, p provider.Provider) {
 func (x *rig) proxy(name string, change ...func(*v1alpha1.Proxy)) *v1alpha1.Proxy {
 	x.t.Helper()
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: cloud},
+		Namespace: x.ns, Name: name,
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: cloud},
 	}
 	for _, f := range change {
 		f(p)

@@ -40,7 +40,7 @@ func oneProxy() *reader {
 	return &reader{
 		list: func(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 			list.(*metav1.PartialObjectMetadataList).Items = []metav1.PartialObjectMetadata{
-				{ObjectMeta: metav1.ObjectMeta{UID: types.UID(aliveUID)}},
+				{UID: types.UID(aliveUID)},
 			}
 			return nil
 		},

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/go-logr/logr/funcr"
-	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
@@ -26,7 +25,7 @@ type cluster struct {
 func newCluster() *cluster {
 	c := &cluster{clock: clocktesting.NewFakeClock(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))}
 	c.object = overlap.Object{
-		Kind: "Proxy", NamespacedName: types.NamespacedName{Namespace: "team", Name: "a"},
+		Kind: "Proxy", Namespace: "team", Name: "a",
 		UID: "uid-a", Generation: 1,
 	}
 	c.write("owner")

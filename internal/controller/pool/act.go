@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -131,7 +130,7 @@ func (r *run) announceStatus(ctx context.Context, before *v1alpha1.ProxyPoolStat
 
 func (r *run) event(ctx context.Context, kind, reason string, member *v1alpha1.Proxy, note string) {
 	about := &v1alpha1.ProxyPool{
-		ObjectMeta: metav1.ObjectMeta{Namespace: r.pool.Namespace, Name: r.pool.Name, UID: r.pool.UID},
+		Namespace: r.pool.Namespace, Name: r.pool.Name, UID: r.pool.UID,
 	}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
 	ctrl.LoggerFrom(ctx).Info(note, "reason", reason)
@@ -144,7 +143,7 @@ func (r *run) event(ctx context.Context, kind, reason string, member *v1alpha1.P
 	}
 
 	related := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: member.Namespace, Name: member.Name, UID: member.UID},
+		Namespace: member.Namespace, Name: member.Name, UID: member.UID,
 	}
 	related.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	r.Events.Eventf(about, related, kind, reason, "Reconcile", "%s", message.Clean(note))

@@ -85,7 +85,7 @@ func TestAutoscaling_ARequestThatMovesUpWakesACheaperPool(t *testing.T) {
 				_, err := w.ledger.ReportGateway(t.Context(), lease.GatewayReport{Gateway: "g", Blocked: c.blocked})
 				want(t, "error", err, nil)
 				last, err = w.ledger.Acquire(t.Context(), lease.Request{
-					Query: lease.Query{Target: "shop.example"}, TTL: time.Hour,
+					Target: "shop.example", TTL: time.Hour,
 				})
 				want(t, "error", err, nil)
 				w.step(10 * time.Second) // less than the time after which a gateway's blocks lapse

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
@@ -47,7 +46,7 @@ func TestClock_NewMembersAreKeptIfTheOperatorIsAheadOfTheAPIServer(t *testing.T)
 	want(t, "error", err, nil)
 
 	w := newWorld(t, `replicas: 2`)
-	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "ahead-"}, Spec: w.pool.Spec}
+	pool := &v1alpha1.ProxyPool{Namespace: "default", GenerateName: "ahead-", Spec: w.pool.Spec}
 	want(t, "error", c.Create(t.Context(), pool), nil)
 	w.r.Clock, w.r.ServerClock, w.r.cluster = ahead, serverClock, newUncached(c)
 

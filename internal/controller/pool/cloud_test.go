@@ -141,7 +141,7 @@ func (w *world) provision(p *v1alpha1.Proxy, used map[string]int) {
 		}
 		if set(true, v1alpha1.ReasonReady, v1alpha1.ConditionHealthy,
 			v1alpha1.ConditionReady); st.FirstReadyTime == nil {
-			st.FirstReadyTime = ptr.To(metav1.NewMicroTime(now))
+			st.FirstReadyTime = new(metav1.NewMicroTime(now))
 		}
 	}
 }

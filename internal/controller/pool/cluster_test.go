@@ -37,12 +37,10 @@ func TestMembers_ALiveReadReturnsEveryPage(t *testing.T) {
 	creations.SetLimit(10)
 	for i := range pageSize + 1 {
 		p := &v1alpha1.Proxy{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace: key.Namespace, Name: fmt.Sprint("large-", i),
-				Labels:          map[string]string{v1alpha1.LabelPool: key.Name},
-				OwnerReferences: []metav1.OwnerReference{*owner},
-			},
-			Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "cloud"},
+			Namespace: key.Namespace, Name: fmt.Sprint("large-", i),
+			Labels:          map[string]string{v1alpha1.LabelPool: key.Name},
+			OwnerReferences: []metav1.OwnerReference{*owner},
+			Spec:            v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "cloud"},
 		}
 		want.Insert(p.Name)
 		creations.Go(func() error { return live.Create(t.Context(), p) })

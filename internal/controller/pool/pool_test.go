@@ -104,9 +104,8 @@ func TestCreate_ARejectedMemberIsReportedAndSpendsNoBudget(t *testing.T) {
 func TestCreate_PassesOverTheNameOfAnotherProxy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, `replicas: 2`)
-	other := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{
-		Name: namePrefix(w.pool) + "1", UID: "other", Labels: map[string]string{v1alpha1.LabelPool: "de"},
-	}}
+	other := &v1alpha1.Proxy{
+		Name: namePrefix(w.pool) + "1", UID: "other", Labels: map[string]string{v1alpha1.LabelPool: "de"}}
 	w.put(other)
 	w.run(2 * time.Minute)
 	want(t, "Ready members", w.count(isReady), 2)

@@ -53,9 +53,9 @@ func (d *decision) size() {
 	strategy := ptr.Deref(d.Pool.Spec.Strategy, v1alpha1.Strategy{})
 	// The API server has checked the values.
 	d.surge, _ = intstr.GetScaledValueFromIntOrPercent(cmp.Or(strategy.MaxSurge,
-		ptr.To(intstr.FromString(v1alpha1.DefaultMaxSurge))), d.desired, true)
+		new(intstr.FromString(v1alpha1.DefaultMaxSurge))), d.desired, true)
 	d.unavailable, _ = intstr.GetScaledValueFromIntOrPercent(cmp.Or(strategy.MaxUnavailable,
-		ptr.To(intstr.FromInt32(0))), d.desired, false)
+		new(intstr.FromInt32(0))), d.desired, false)
 	if d.surge == 0 {
 		// a percentage can round down to 0, and then nothing could ever be replaced
 		d.unavailable = max(d.unavailable, 1)

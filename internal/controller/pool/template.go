@@ -129,11 +129,9 @@ func ordinalOf(prefix string, p *v1alpha1.Proxy) int64 {
 func (t *template) newMember(pool *v1alpha1.ProxyPool, name string) *v1alpha1.Proxy {
 	owner := metav1.NewControllerRef(pool, v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: pool.Namespace, Name: name, Labels: maps.Clone(t.labels), Annotations: maps.Clone(t.annotations),
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
-		Spec: *t.spec.DeepCopy(),
+		Namespace: pool.Namespace, Name: name, Labels: maps.Clone(t.labels), Annotations: maps.Clone(t.annotations),
+		OwnerReferences: []metav1.OwnerReference{*owner},
+		Spec:            *t.spec.DeepCopy(),
 	}
 	p.Annotations[v1alpha1.AnnotationPoolCheckHash] = t.checkHash
 	p.Annotations[v1alpha1.AnnotationPoolFieldsHash] = t.fieldsHash

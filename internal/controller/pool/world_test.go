@@ -83,7 +83,7 @@ func newWorld(t tb, spec string) *world {
 	}
 	w.proxies, w.cloud = map[string]*v1alpha1.Proxy{}, newCloud()
 	w.pool = &v1alpha1.ProxyPool{
-		ObjectMeta: metav1.ObjectMeta{Namespace: poolKey.Namespace, Name: poolKey.Name, UID: "pool-uid"},
+		Namespace: poolKey.Namespace, Name: poolKey.Name, UID: "pool-uid",
 	}
 	w.pool.Spec.Template.Spec.Provider = "cloud"
 	w.admit = func(*v1alpha1.Proxy) {}
@@ -135,7 +135,7 @@ func (w *world) changePool(change func(*v1alpha1.ProxyPool)) {
 
 func (w *world) deletePool(finalizers ...string) {
 	w.changePool(func(p *v1alpha1.ProxyPool) {
-		p.DeletionTimestamp, p.Finalizers = ptr.To(metav1.NewTime(w.clock.Now())), append(p.Finalizers, finalizers...)
+		p.DeletionTimestamp, p.Finalizers = new(metav1.NewTime(w.clock.Now())), append(p.Finalizers, finalizers...)
 	})
 }
 
@@ -440,5 +440,5 @@ func (a *api) delete(_ context.Context, p *v1alpha1.Proxy) error {
 }
 
 func (w *world) deleteProxy(name string) {
-	w.change(name, func(p *v1alpha1.Proxy) { p.DeletionTimestamp = ptr.To(metav1.NewTime(w.clock.Now())) })
+	w.change(name, func(p *v1alpha1.Proxy) { p.DeletionTimestamp = new(metav1.NewTime(w.clock.Now())) })
 }

@@ -155,7 +155,7 @@ var reasonWord = regexp.MustCompile(`^[A-Z][A-Za-z]{0,63}$`)
 func (m *Monitor) event(about metav1.Object, kind, reason, note string) {
 	// Omit the resourceVersion from the reference. With it, the recorder treats every Event as new
 	// and never aggregates.
-	ref := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: about.GetName(), UID: about.GetUID()}}
+	ref := &v1alpha1.ProviderHealth{Name: about.GetName(), UID: about.GetUID()}
 	ref.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProviderHealth"))
 
 	// The recorder merges Events that differ only in their note, and keeps the first note. Put the cause

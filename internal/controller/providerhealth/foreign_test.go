@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -24,9 +23,9 @@ func TestObjectsOfOthersAreLeftAlone(t *testing.T) {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t)
-			theirs := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.name("cloud"), Labels: labels}}
+			theirs := &v1alpha1.ProviderHealth{Name: x.name("cloud"), Labels: labels}
 			unrelated := &v1alpha1.ProviderHealth{
-				ObjectMeta: metav1.ObjectMeta{Name: x.name("unrelated"), Labels: labels},
+				Name: x.name("unrelated"), Labels: labels,
 			}
 			must(t, x.client.Create(t.Context(), theirs))
 			must(t, x.client.Create(t.Context(), unrelated))
@@ -178,11 +177,11 @@ func TestAConcurrentCreationIsLeftAloneAndAConcurrentDeletionIsRepaired(t *testi
 		switch {
 		case verb == "create" && strings.HasSuffix(obj.GetName(), "-theirs") && done.CompareAndSwap(0, 1):
 			return x.client.Create(context.Background(), &v1alpha1.ProviderHealth{
-				ObjectMeta: metav1.ObjectMeta{Name: obj.GetName()},
+				Name: obj.GetName(),
 			})
 		case verb == "status" && strings.HasSuffix(obj.GetName(), "-gone") && done.CompareAndSwap(1, 2):
 			return x.client.Delete(context.Background(), &v1alpha1.ProviderHealth{
-				ObjectMeta: metav1.ObjectMeta{Name: obj.GetName()},
+				Name: obj.GetName(),
 			})
 		}
 		return nil
@@ -211,7 +210,7 @@ func TestAnObjectThatAnotherInstallationCreatesAgainGetsItsOwnEvent(t *testing.T
 	t.Parallel()
 	x := newRig(t)
 	theirs := func() *v1alpha1.ProviderHealth {
-		return &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.name("cloud")}}
+		return &v1alpha1.ProviderHealth{Name: x.name("cloud")}
 	}
 	must(t, x.client.Create(t.Context(), theirs()))
 	x.entry("cloud", "1", newBackend(up("a")))

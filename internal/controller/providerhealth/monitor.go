@@ -105,8 +105,8 @@ func (m *Monitor) show() {
 			return
 		}
 
-		health := v1alpha1.ProviderHealth{Status: e.status(m.problem(h.Name), m.tooLate(), m.now())}
-		health.Name = h.Name
+		health := v1alpha1.ProviderHealth{Status: e.status(m.problem(h.Name), m.tooLate(), m.now()),
+			Name: h.Name}
 		all = append(all, *health.DeepCopy())
 	}
 	m.shown.Store(&all)

@@ -120,7 +120,7 @@ func (m *Monitor) remove(ctx context.Context, known metav1.ObjectMeta) error {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 
-	obj := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: known.Name}}
+	obj := &v1alpha1.ProviderHealth{Name: known.Name}
 	// The preconditions protect an object that has been recreated, or relabeled for another
 	// installation, since it was listed.
 	return client.IgnoreNotFound(m.o.Client.Delete(ctx, obj, client.Preconditions{

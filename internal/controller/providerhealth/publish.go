@@ -5,7 +5,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -82,9 +81,8 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 	defer cancel()
 
 	if e.stored == nil {
-		obj := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{
-			Name: e.handle.Name, Labels: map[string]string{v1alpha1.LabelInstallation: m.o.Owner.Installation},
-		}}
+		obj := &v1alpha1.ProviderHealth{
+			Name: e.handle.Name, Labels: map[string]string{v1alpha1.LabelInstallation: m.o.Owner.Installation}}
 		if err := m.o.Client.Create(calls, obj); err != nil {
 			return false, err
 		}

@@ -363,10 +363,8 @@ func TestProxiesWaitingForABackendDoNotShowAnotherProxysPassword(t *testing.T) {
 	x.guarded()
 	const password = "sentinel-of-a-password"
 	must(t, x.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: x.ns, Name: "auth",
-			Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
-		},
+		Namespace: x.ns, Name: "auth",
+		Labels:     map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
 		Type:       corev1.SecretTypeBasicAuth,
 		StringData: map[string]string{corev1.BasicAuthUsernameKey: "u", corev1.BasicAuthPasswordKey: password},
 	}))

@@ -75,7 +75,7 @@ func newCluster(t *testing.T, config string) *cluster {
 }
 
 func (x *cluster) tenant() string {
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "tenant-"}}
+	ns := &corev1.Namespace{GenerateName: "tenant-"}
 	must(x.t, x.client.Create(x.t.Context(), ns))
 	must(x.t, x.client.Create(x.t.Context(), binding(ns.Name)))
 	return ns.Name
@@ -83,14 +83,14 @@ func (x *cluster) tenant() string {
 
 func binding(namespace string) *rbacv1.RoleBinding {
 	return &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: podUser},
-		RoleRef:    rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
-		Subjects:   []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: podUser}},
+		Namespace: namespace, Name: podUser,
+		RoleRef:  rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
+		Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: podUser}},
 	}
 }
 
 func namespaceNamed(name string) *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	return &corev1.Namespace{Name: name}
 }
 
 // check applies a health check to the circuit breakers, and reports whether every backend is ready.

@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
@@ -63,7 +62,7 @@ func (ps *pass) summarize() {
 	default:
 		ps.setCondition(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonReady, "provisioned and healthy")
 		if st := &ps.p.Status; st.FirstReadyTime == nil && ps.p.PoolRef() != nil {
-			st.FirstReadyTime = ptr.To(ps.now())
+			st.FirstReadyTime = new(ps.now())
 		}
 	}
 

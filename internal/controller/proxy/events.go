@@ -94,7 +94,7 @@ func (ps *pass) emitInstanceGone(ctx context.Context, before *v1alpha1.Proxy, no
 func (ps *pass) event(ctx context.Context, kind, reason, action, note string) {
 	// The reference omits the resourceVersion. Otherwise the recorder would treat every Event as
 	// new and never aggregate repeats.
-	about := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: ps.p.Namespace, Name: ps.p.Name, UID: ps.p.UID}}
+	about := &v1alpha1.Proxy{Namespace: ps.p.Namespace, Name: ps.p.Name, UID: ps.p.UID}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	ctrl.LoggerFrom(ctx).Info(note, "reason", reason)
 	ps.r.Events.Eventf(about, nil, kind, reason, action, "%s", truncateMessage(note, maxNote))

@@ -94,7 +94,7 @@ func (ps *pass) recordFailure(err error) (wait time.Duration) {
 	ps.r.memory.with(ps.key, func(e *proxyMemory) { e.failedAsync = ps.failedAsync })
 	recorded.Reason, recorded.SpecMark, recorded.Revision = f.reason, ps.want.specHash, ps.inputsRevision()
 	recorded.Attempts++
-	recorded.NextRetryTime = ptr.To(metav1.NewMicroTime(ps.now().Add(wait)))
+	recorded.NextRetryTime = new(metav1.NewMicroTime(ps.now().Add(wait)))
 	ps.p.Status.Latch = &recorded
 	ps.setProvisioned(metav1.ConditionFalse, f.reason, f.message)
 	return wait
@@ -161,7 +161,7 @@ func (ps *pass) inputsChanged() bool {
 // attempt then waits only for confirmation that the failed attempt left no instance.
 func (ps *pass) endCreationBackoff() {
 	l := ps.p.Status.Latch
-	l.SpecMark, l.Revision, l.NextRetryTime = ps.want.specHash, ps.inputsRevision(), ptr.To(ps.now())
+	l.SpecMark, l.Revision, l.NextRetryTime = ps.want.specHash, ps.inputsRevision(), new(ps.now())
 	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, unconfirmedMessage)
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -77,7 +76,7 @@ func (ps *pass) stageVerdict(v fleet.Verdict) {
 		if st.ReplacingSince != nil && st.DrainingSince == nil {
 			st.ReplacingSince = nil // the new instance is healthy, so another Proxy may start its replacement
 		}
-		st.LatencyMillis = ptr.To(v.Latency.Milliseconds())
+		st.LatencyMillis = new(v.Latency.Milliseconds())
 	}
 
 	if fleet.ProviderExit(st) == "" {
@@ -92,6 +91,6 @@ func (ps *pass) stageVerdict(v fleet.Verdict) {
 		st.ObservedCountry = v.Country
 	}
 	if !v.At.IsZero() {
-		st.LastHealthCheckTime = ptr.To(metav1.NewTime(v.At).Rfc3339Copy())
+		st.LastHealthCheckTime = new(metav1.NewTime(v.At).Rfc3339Copy())
 	}
 }

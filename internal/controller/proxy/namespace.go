@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -37,7 +36,7 @@ func (ps *pass) leftToKubernetes(ctx context.Context, err error) bool {
 func (ps *pass) namespaceTerminating(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	trial := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: ps.p.Namespace, Name: ps.p.Name}}
+	trial := &v1alpha1.Proxy{Namespace: ps.p.Namespace, Name: ps.p.Name}
 	err := ps.r.Client.Create(ctx, trial, client.DryRunAll)
 	return apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
 }

@@ -166,7 +166,7 @@ func (ps *pass) countFailure() int { return ps.r.memory.countFailure(ps.key, ps.
 // requeue without a priority keeps the item's previous priority, and a Proxy that once had low
 // priority would keep it.
 func requeueAfter(d time.Duration) ctrl.Result {
-	return ctrl.Result{RequeueAfter: d, Priority: ptr.To(0)}
+	return ctrl.Result{RequeueAfter: d, Priority: new(0)}
 }
 
 // requeueWithin requeues the Proxy after d, or after ps.requeueBy if that is shorter, without jitter.

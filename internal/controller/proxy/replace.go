@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -81,7 +80,7 @@ func (ps *pass) replace(ctx context.Context) outcome {
 			}
 		}
 
-		ps.p.Status.DrainingSince = ptr.To(ps.now())
+		ps.p.Status.DrainingSince = new(ps.now())
 		if ps.observed == observedRunning {
 			// An instance that was itself a replacement and never became Healthy counts as an early
 			// failure at any age, because the cause is then unlikely to be the instance.
@@ -207,7 +206,7 @@ func (ps *pass) replaceDead(dead string) outcome {
 				"the instance "+dead+"; "+waitingDeadMessage)
 			return report(ps.nextSlotPoll)
 		}
-		ps.p.Status.DrainingSince = ptr.To(ps.now())
+		ps.p.Status.DrainingSince = new(ps.now())
 	}
 
 	ps.stageRemoving(v1alpha1.ReasonReplacing,

@@ -9,7 +9,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -17,7 +16,7 @@ import (
 )
 
 func setPort(port int32) func(*v1alpha1.Proxy) {
-	return func(p *v1alpha1.Proxy) { p.Spec.Port = ptr.To(port) }
+	return func(p *v1alpha1.Proxy) { p.Spec.Port = new(port) }
 }
 
 func atAttempt(n int64) func(*v1alpha1.Proxy) bool {

@@ -96,7 +96,7 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	config.Wrap(reads.wrap)
 	c, err := client.New(config, clientOptions(t))
 	must(t, err)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "rig-"}}
+	ns := &corev1.Namespace{GenerateName: "rig-"}
 	must(t, c.Create(t.Context(), ns))
 
 	clk := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
@@ -203,8 +203,8 @@ func (l *leases) hold(n int) {
 func (x *rig) managed(name string, mutate ...func(*v1alpha1.Proxy)) types.NamespacedName {
 	x.t.Helper()
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: x.providerName},
+		Namespace: x.ns, Name: name,
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: x.providerName},
 	}
 	for _, m := range mutate {
 		m(p)

@@ -7,11 +7,9 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -36,7 +34,7 @@ func manage(t *testing.T, x *rig) *proxy.Triggers {
 	mgr, err := ctrl.NewManager(controlplane.Config(t), ctrl.Options{
 		Scheme: x.client.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"},
 		Cache:      cache.Options{DefaultNamespaces: map[string]cache.Config{x.ns: {}}},
-		Controller: ctrlconfig.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: ctrlconfig.Controller{SkipNameValidation: new(true)},
 	})
 	must(t, err)
 
@@ -98,7 +96,7 @@ func (x *rig) eventually(key types.NamespacedName, what string, done func(*v1alp
 func (x *rig) secret(name, label string, kind corev1.SecretType, data map[string]string) *corev1.Secret {
 	x.t.Helper()
 	s := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name}, Type: kind, StringData: data,
+		Namespace: x.ns, Name: name, Type: kind, StringData: data,
 	}
 	if label != "" {
 		s.Labels = map[string]string{label: "true"}

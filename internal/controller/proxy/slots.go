@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -50,7 +49,7 @@ func (ps *pass) take(b *budget, since **metav1.MicroTime, shown func(fleet.Count
 		return shown(ps.r.Fleet.Count(scope))
 	}, ps.r.Clock.Now())
 	if ps.holders = holders; ok {
-		*since = ptr.To(ps.now())
+		*since = new(ps.now())
 	} else {
 		ps.queuedFor = b
 	}

@@ -156,7 +156,7 @@ func (ps *pass) afterWrite(p *v1alpha1.Proxy) {
 // statusOf returns a Proxy with only the status and resourceVersion of p. This makes computing a
 // status patch cheaper, because that copies, encodes and decodes both objects in full.
 func statusOf(p *v1alpha1.Proxy) *v1alpha1.Proxy {
-	return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{ResourceVersion: p.ResourceVersion}, Status: p.Status}
+	return &v1alpha1.Proxy{ResourceVersion: p.ResourceVersion, Status: p.Status}
 }
 
 // lockedPatch returns a merge patch from before to after that fails if the object's resourceVersion

@@ -48,7 +48,7 @@ func Report(recorder events.EventRecorder, kind string, o metav1.Object, write s
 
 	// With a resourceVersion, the recorder would treat every Event as new.
 	about := &metav1.PartialObjectMetadata{
-		ObjectMeta: metav1.ObjectMeta{Namespace: o.GetNamespace(), Name: o.GetName(), UID: o.GetUID()},
+		Namespace: o.GetNamespace(), Name: o.GetName(), UID: o.GetUID(),
 	}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(kind))
 

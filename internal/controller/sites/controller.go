@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/events"
@@ -254,7 +253,7 @@ func (c *Controller) writeStatus(ctx context.Context, r *record, status v1alpha1
 		return err
 	}
 
-	s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: r.spec.Namespace, Name: r.spec.Name, UID: r.uid}}
+	s := &v1alpha1.Site{Namespace: r.spec.Namespace, Name: r.spec.Name, UID: r.uid}
 	err = c.Manager.GetClient().Status().Patch(ctx, s, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlap.ObjectOf(v1alpha1.KindSite, s, &s.Status), err)
 	rejection.Report(c.Events, v1alpha1.KindSite, s, "writing the status", err)

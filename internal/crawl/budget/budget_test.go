@@ -61,7 +61,7 @@ func newWorld(limit int64, rates ...int64) *world {
 
 func (w *world) newGateway(rate int64) *gateway {
 	w.started++
-	return &gateway{Balance: budget.Balance{Spec: w.spec}, id: fmt.Sprint(w.started), phase: 2 * w.started, rate: rate}
+	return &gateway{Spec: w.spec, id: fmt.Sprint(w.started), phase: 2 * w.started, rate: rate}
 }
 
 func (w *world) restartOperator() {

@@ -185,13 +185,13 @@ func TestPagesBeforeThePacingConfirmNoLimit(t *testing.T) {
 func TestALimitIsConfirmedOnceItIsMetAgainAfterALowerRateHasWorked(t *testing.T) {
 	for pages, want := range map[int]bool{39: false, 40: true} {
 		var c Comparison
-		c.Judge(Incident{Counts: Counts{Pages: 1000, Rejections: 8}, Began: start}, start)
+		c.Judge(Incident{Pages: 1000, Rejections: 8, Began: start}, start)
 		if c.Confirms() {
 			t.Error("the first limit confirms itself")
 		}
 
 		later := start.Add(time.Minute)
-		c.Judge(Incident{Counts: Counts{Pages: 1000 + pages, Rejections: 9}, Rate: 1, Began: later}, later)
+		c.Judge(Incident{Pages: 1000 + pages, Rejections: 9, Rate: 1, Began: later}, later)
 		if c.Confirms() != want {
 			t.Errorf("a limit after %d pages at a learned rate is confirmed: %t", pages, !want)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 )
 
@@ -249,13 +248,13 @@ func (w *world) send(g *replica, c *crawler) {
 	c.rejections = append(c.rejections, r)
 	c.request.Request = retry.Request{
 		Inspected: true, Repeat: retry.Always, MaxTries: site.DefaultMaxTries,
-		Page: exits.Page{Deadline: w.time().Add(time.Hour)},
+		Deadline: w.time().Add(time.Hour),
 	}
 
 	c.request, _ = retry.Decide(c.request, retry.Event{Kind: retry.Rejected, Sign: rejection.Sign, Now: w.time()})
 	var next retry.Action
 	c.request, next = retry.Decide(c.request, retry.Event{
-		Kind: retry.Judged, Explanation: exits.Explanation{Diagnosis: r.Diagnosis}, Now: w.time(),
+		Kind: retry.Judged, Diagnosis: r.Diagnosis, Now: w.time(),
 	})
 	c.busy = max(c.busy, next.NotBefore.Sub(epoch))
 }
@@ -285,8 +284,8 @@ func (w *world) carryOut(g *replica, effects []blocks.Effect) {
 func (w *world) sendControls(g *replica, q *blocks.Check) {
 	for g.known.NextStep(q, w.time()).Kind == blocks.Urgent {
 		exit, _ := strconv.Atoi(q.Exit.ID)
-		result := blocks.ControlResult{Check: q, Exit: q.Exit, Sent: w.time()}
-		result.Grade = site.Served
+		result := blocks.ControlResult{Check: q, Exit: q.Exit, Sent: w.time(),
+			Grade: site.Served}
 		w.arrivals = append(w.arrivals, w.now)
 		if accepted, retryAfter := w.serve(exit); !accepted {
 			w.limited++

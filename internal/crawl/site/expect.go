@@ -100,9 +100,9 @@ func (s Site) CheckExpected(
 			name := s.Spec.Expect[missing].name()
 			sign := Sign{Outcome: Refused, Name: name, NeedsGET: true, Lacks: id}
 			return Summary{
-				Classification: Classification{Result: Banned, Rule: name},
-				Sign:           sign,
-				Unmirrored:     summary.Unmirrored,
+				Result: Banned, Rule: name,
+				Sign:       sign,
+				Unmirrored: summary.Unmirrored,
 			}
 		case whole:
 			return summary

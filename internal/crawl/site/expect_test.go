@@ -20,7 +20,7 @@ func checkExpected(line string, response *message.Head, body []byte, complete bo
 	method, path, _ := strings.Cut(line, " ")
 	var s Summary
 	s.Classification, s.Sign = expecting.classify(path, response, func() []byte { return body })
-	req := &message.Request{Head: message.Head{Method: method}, Path: path}
+	req := &message.Request{Method: method, Path: path}
 
 	s = expecting.CheckExpected(s, req, response, func() message.Prefix {
 		return message.Prefix{Content: body, Complete: complete}

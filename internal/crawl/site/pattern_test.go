@@ -13,7 +13,7 @@ import (
 // checkerOf returns a function that checks an HTML page against e, as a gateway does.
 func checkerOf(e ExpectedText) func(body []byte) Summary {
 	governing := NewIndex([]*Spec{{Hosts: []string{"shop.test"}, Expect: []ExpectedText{e}}}).Find("", "shop.test")
-	req, response := &message.Request{Head: message.Head{Method: "GET"}, Path: "/"}, head(200, htmlType)
+	req, response := &message.Request{Method: "GET", Path: "/"}, head(200, htmlType)
 	return func(body []byte) Summary {
 		return governing.CheckExpected(Summary{}, req, response, func() message.Prefix {
 			return message.Prefix{Content: body, Complete: true}

@@ -161,7 +161,7 @@ func gradeOf(status int) Grade {
 // Summarize classifies the response to a request for path. It peeks at the body only if a rule
 // needs it, and can then block for a second.
 func (s Site) Summarize(path string, response *message.Response, now time.Time) Summary {
-	summary := Summary{Classification: Classification{Result: OK}}
+	summary := Summary{Result: OK}
 	if response.Status != http.StatusSwitchingProtocols {
 		summary.Classification, summary.Sign = s.classify(path, &response.Head, func() []byte {
 			return response.Peek(BodyLimit).Content

@@ -60,8 +60,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	if err := p.run(); err != nil {
 		ready.failed(err)
 		p.log.Error(err, "stopped")
-		var state stateError
-		if errors.As(err, &state) {
+		if _, ok := errors.AsType[stateError](err); ok {
 			return exitState
 		}
 		return exitFailure

@@ -103,10 +103,9 @@ func (x *exchange) requestBody() message.Body {
 		return &x.buffered
 	}
 
-	return &upload{x: x, Reader: http1.Reader{
+	return &upload{x: x,
 		Conn: x.Conn, Length: x.request.Length, Meter: (*sent)(x.conn),
-		Strict: true, Consumed: func() { x.bodyRead.Store(true) },
-	}}
+		Strict: true, Consumed: func() { x.bodyRead.Store(true) }}
 }
 
 // upload is a request body that is still arriving.

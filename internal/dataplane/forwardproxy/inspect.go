@@ -53,7 +53,7 @@ type inspected struct {
 }
 
 func tunnelTo(d message.Destination) *message.Request {
-	return &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: d}
+	return &message.Request{Method: http.MethodConnect, Destination: d}
 }
 
 // open prepares a tunnel to d, and returns the header fields for the response to the client's

@@ -37,7 +37,7 @@ func newAdmission(o Options, all *exits.Manager, connections *fair.Quota) *admis
 // admit checks a client's credentials and the limits of its principal. An admitted client counts
 // against those limits until dismiss is called.
 func (a *admission) admit(username, password string) (*parameters, *message.Failure) {
-	p := &parameters{Client: exits.Client{Password: sha256.Sum256([]byte(password))}}
+	p := &parameters{Password: sha256.Sum256([]byte(password))}
 	invalid := p.parse(username)
 	login, refusal := a.exits.Authenticate(&p.Client)
 	switch {

@@ -63,7 +63,7 @@ func BenchmarkRemember(b *testing.B) {
 	for b.Loop() {
 		escaped = new(requestlog.Record)
 		escaped.Begin("GET", "/catalogue/shoes/running/a-product-with-a-long-name-123456?colour=red", time.Now())
-		escaped.AddTry(requestlog.Try{Proxy: proxy, Ending: gatewayapi.Ending{Result: gatewayapi.OK, Status: 200}})
+		escaped.AddTry(requestlog.Try{Proxy: proxy, Result: gatewayapi.OK, Status: 200})
 		log.Add("team", "cart-0123456789", "www.shop.example", escaped, escaped.Arrived)
 	}
 }

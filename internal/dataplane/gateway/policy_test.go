@@ -111,7 +111,7 @@ func TestPolicy_LeasesTunnelsAndSessionsFollowTheSameRules(t *testing.T) {
 				}
 
 				var got []string
-				for range strings.Fields(c.want) {
+				for range strings.FieldsSeq(c.want) {
 					got = append(got, cmp.Or(choose(g, c.host, "country", c.country), "none"))
 				}
 				slices.Sort(got)

@@ -32,7 +32,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -169,8 +168,8 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 
 	api, err := server.New(server.Options{
 		Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{},
-		Limits:     listener.Limits{ShutdownTimeout: time.Millisecond},
-		Inspection: inspection, Sites: &r.sites, Budgets: &r.budgets,
+		ShutdownTimeout: time.Millisecond,
+		Inspection:      inspection, Sites: &r.sites, Budgets: &r.budgets,
 		Gateway: server.GatewayOptions{
 			Token: cmp.Or(r.newToken, gatewayToken), PreviousToken: r.previousToken,
 			ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},

@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -13,9 +14,7 @@ import (
 func refusingOnePath(status int, fields http.Header) func(http.ResponseWriter, visit) {
 	return func(w http.ResponseWriter, v visit) {
 		if v.isBilled() && v.URL.Path == "/refused" {
-			for name, values := range fields {
-				w.Header()[name] = values
-			}
+			maps.Copy(w.Header(), fields)
 			w.WriteHeader(status)
 		}
 	}

@@ -22,7 +22,7 @@ func TestRoundTrip_GetsTheResponseOfASiteThatDoesNotReadABufferedBody(t *testing
 	}()
 
 	req := &message.Request{
-		Head: message.Head{Method: http.MethodPost, Length: 1 << 20}, Authority: "a", Path: "/",
+		Method: http.MethodPost, Length: 1 << 20, Authority: "a", Path: "/",
 		Body: &message.Buffer{Content: make([]byte, 1<<20)}, Client: message.NoClient{},
 	}
 	resp, failed := RoundTrip(t.Context(), req, Hop{Conn: wire.New(conn), Timeout: eventually.DefaultLimit})

@@ -50,7 +50,7 @@ func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
 	}
 
 	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
-	*h = Head{Head: message.Head{Fields: h.Fields[:0]}, Size: len(text)}
+	*h = Head{Fields: h.Fields[:0], Size: len(text)}
 	if !h.parseRequestLine(line) {
 		return ErrMalformed
 	}
@@ -75,7 +75,7 @@ func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 	}
 
 	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
-	*h = Head{Head: message.Head{Fields: h.Fields[:0]}, Size: len(text)}
+	*h = Head{Fields: h.Fields[:0], Size: len(text)}
 	if !h.parseStatusLine(line) {
 		return ErrNoStatusLine
 	}

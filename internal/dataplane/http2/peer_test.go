@@ -241,7 +241,7 @@ func (s *site) send(ctx context.Context, call *http2.Call) <-chan result {
 	done := make(chan result, 1)
 	go func() {
 		req := &message.Request{
-			Head: message.Head{Method: http.MethodGet}, Authority: "a", Path: "/", Client: message.NoClient{},
+			Method: http.MethodGet, Authority: "a", Path: "/", Client: message.NoClient{},
 		}
 		resp, failed := call.RoundTrip(ctx, req, http2.Hop{Meter: noMeter{}, Done: func(bool) {}})
 		done <- result{resp, failed}

@@ -127,7 +127,7 @@ func TestWhatIsKeptOfAnUploadIsBoundedAndGivenBack(t *testing.T) {
 			progress := make(chan message.Progress, 1)
 			p, _ := newClientWith(t, http2.ServerOptions{Memory: memory, Handle: func(x *http2.Exchange) {
 				req := &message.Request{
-					Head: message.Head{Method: http.MethodPost, Length: message.Chunked},
+					Method: http.MethodPost, Length: message.Chunked,
 					Body: x.Body(nil), Client: message.NoClient{},
 				}
 				_, failed := s.client.Reserve().RoundTrip(x.Context, req, http2.Hop{

@@ -10,7 +10,7 @@ import (
 func Established(c *Conn) *message.Response {
 	t := &tunnel{conn: c}
 	t.response = message.Response{
-		Head:   message.Head{Status: http.StatusOK, Reason: "Connection established"},
+		Status: http.StatusOK, Reason: "Connection established",
 		Body:   t,
 		Tunnel: c,
 	}

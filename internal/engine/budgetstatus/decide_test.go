@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -23,7 +22,7 @@ var noon = time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
 func daily(spec v1alpha1.BudgetSpec) *v1alpha1.Budget {
 	spec.Period = v1alpha1.BudgetPeriodDay
 	return &v1alpha1.Budget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "b", UID: "uid", Generation: 1}, Spec: spec,
+		Namespace: "ns", Name: "b", UID: "uid", Generation: 1, Spec: spec,
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
@@ -56,7 +55,7 @@ func objectOf(spec *budget.Spec) v1alpha1.Budget {
 	} else {
 		out.MaxCost = v1alpha1.Amount(money.Amount(spec.Limit).String())
 	}
-	return v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: spec.Namespace, Name: spec.Name}, Spec: out}
+	return v1alpha1.Budget{Namespace: spec.Namespace, Name: spec.Name, Spec: out}
 }
 
 // Publish sets specs as the Budgets of book, unless book already has the same list. Every new list

@@ -33,7 +33,7 @@ func TestCompactLosesNothingButManagedFields(t *testing.T) {
 	}
 
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "kubectl"}}},
+		Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "kubectl"}},
 	}
 	if got, err := transform(pod); err != nil || got != any(pod) || pod.ManagedFields != nil || pod.Name != "a" {
 		t.Errorf("%v, %v", got, err)

@@ -24,7 +24,7 @@ func condition(kind string, status metav1.ConditionStatus, reason string) metav1
 // running is a Managed Proxy as the API server stores it once its instance runs and was probed.
 func running() *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", UID: types.UID("u1"), Generation: 3},
+		Namespace: "ns", Name: "a", UID: types.UID("u1"), Generation: 3,
 		Spec: v1alpha1.ProxySpec{
 			Mode: v1alpha1.ModeManaged, Provider: "cloud",
 			Attributes:          map[string]v1alpha1.AttributeValue{"country": "de"},
@@ -34,7 +34,7 @@ func running() *v1alpha1.Proxy {
 			Phase: v1alpha1.PhaseReady, ProviderID: "zones/a/instances/x",
 			IP: "192.0.2.1", Port: 3128, ExitAddress: "198.51.100.1",
 			Instance:      &v1alpha1.InstanceRecord{Attempt: 2, RequestedAt: metav1.NewMicroTime(epoch)},
-			LatencyMillis: ptr.To[int64](12), LastHealthCheckTime: ptr.To(metav1.NewTime(epoch.Add(time.Minute))),
+			LatencyMillis: ptr.To[int64](12), LastHealthCheckTime: new(metav1.NewTime(epoch.Add(time.Minute))),
 			Conditions: []metav1.Condition{
 				condition(v1alpha1.ConditionProvisioned, metav1.ConditionTrue, v1alpha1.ReasonCreated),
 				condition(v1alpha1.ConditionHealthy, metav1.ConditionTrue, v1alpha1.ReasonProbeSucceeded),
@@ -125,13 +125,13 @@ func TestFromObject(t *testing.T) {
 			},
 			want: func(p *fleet.Proxy) bool { return !p.Provisioned }},
 		{name: "draining", reason: "drainingSince withdraws it",
-			change: []func(*object){func(p *object) { p.Status.DrainingSince = ptr.To(metav1.NewMicroTime(epoch)) }},
+			change: []func(*object){func(p *object) { p.Status.DrainingSince = new(metav1.NewMicroTime(epoch)) }},
 			want:   func(p *fleet.Proxy) bool { return p.Draining && !p.Replacing && p.Probeable() }},
 		{name: "replacing", reason: "it holds a place",
-			change: []func(*object){func(p *object) { p.Status.ReplacingSince = ptr.To(metav1.NewMicroTime(epoch)) }},
+			change: []func(*object){func(p *object) { p.Status.ReplacingSince = new(metav1.NewMicroTime(epoch)) }},
 			want:   func(p *fleet.Proxy) bool { return p.Replacing && !p.Draining }},
 		{name: "deleting", reason: "the deletion timestamp alone counts",
-			change: []func(*object){func(p *object) { p.DeletionTimestamp = ptr.To(metav1.NewTime(epoch)) }},
+			change: []func(*object){func(p *object) { p.DeletionTimestamp = new(metav1.NewTime(epoch)) }},
 			want:   func(p *fleet.Proxy) bool { return p.Deleting && !p.Probeable() }},
 		{name: "cordoned", reason: "probed, but offered to nobody new",
 			change: []func(*object){func(p *object) { p.Spec.Cordoned = true }},

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -17,9 +16,7 @@ const sentinel = "SENTINEL"
 
 func secret(username, password string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: "creds", UID: "s1", Labels: map[string]string{v1alpha1.LabelProxyAuth: "true"},
-		},
+		Name: "creds", UID: "s1", Labels: map[string]string{v1alpha1.LabelProxyAuth: "true"},
 		Type: corev1.SecretTypeBasicAuth,
 		Data: map[string][]byte{"username": []byte(username), "password": []byte(password)},
 	}

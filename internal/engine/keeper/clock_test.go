@@ -80,7 +80,7 @@ func TestUsageIsKeptThroughAStartWithAWrongClock(t *testing.T) {
 			defer keep(t, path, archive)()
 
 			archive.SetFleet([]*fleet.Proxy{proxy})
-			archive.Add("a", "shop.example", usage.GroupOf(proxy), usage.Figures{Totals: usage.Totals{Connections: 1}})
+			archive.Add("a", "shop.example", usage.GroupOf(proxy), usage.Figures{Connections: 1})
 			report, err := archive.Report(q)
 			if err != nil {
 				t.Fatal(err)

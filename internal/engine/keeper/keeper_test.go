@@ -97,7 +97,7 @@ func (l *leader) loaded() bool {
 }
 
 func (l *leader) use(bytes int64) {
-	l.archive.Add("a", "shop.example", "ns/pool/own", usage.Figures{Totals: usage.Totals{BytesDown: bytes}})
+	l.archive.Add("a", "shop.example", "ns/pool/own", usage.Figures{BytesDown: bytes})
 }
 
 func (l *leader) spend(bytes int64) {

@@ -161,8 +161,8 @@ func TestRefusalCountsAddUpAndNameTheEarliestTime(t *testing.T) {
 	f.clock.Step(10 * time.Second)
 
 	second := f.acquire(t, Request{
-		Query: Query{Target: "shop.example", Selector: map[string]string{"country": "de"}},
-		TTL:   time.Second, Principal: "crawler",
+		Target: "shop.example", Selector: map[string]string{"country": "de"},
+		TTL: time.Second, Principal: "crawler",
 	})
 
 	f.unhealthy("sick")

@@ -24,8 +24,8 @@ type shape struct {
 func shapes() []shape {
 	request := func(target string, selector map[string]string) Request {
 		return Request{
-			Query: Query{Target: target, Selector: selector, Prefer: PreferLatency},
-			TTL:   time.Hour, Principal: "crawler",
+			Target: target, Selector: selector, Prefer: PreferLatency,
+			TTL: time.Hour, Principal: "crawler",
 		}
 	}
 	return []shape{
@@ -67,7 +67,7 @@ func eachPercent(f *fixture, do func(percent int, a *account, now time.Time)) {
 func take(b *testing.B, f *fixture, n int) {
 	b.Helper()
 	for range n {
-		f.acquire(b, Request{Query: Query{Prefer: PreferLatency}, TTL: 12 * time.Hour, Principal: "other"})
+		f.acquire(b, Request{Prefer: PreferLatency, TTL: 12 * time.Hour, Principal: "other"})
 	}
 }
 

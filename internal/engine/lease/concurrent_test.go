@@ -154,8 +154,8 @@ func TestMemoryIsBounded(t *testing.T) {
 			}
 		default:
 			req := Request{
-				Query: Query{Target: fmt.Sprintf("u%d.example", i)},
-				TTL:   time.Minute, Principal: fmt.Sprint(i), Key: fmt.Sprint("k", i),
+				Target: fmt.Sprintf("u%d.example", i),
+				TTL:    time.Minute, Principal: fmt.Sprint(i), Key: fmt.Sprint("k", i),
 			}
 			if i%10 == 0 { // ever new classes of queries
 				req.Selector = map[string]string{"country": "de", fmt.Sprint("odd", i): "x"}

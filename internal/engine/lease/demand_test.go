@@ -19,7 +19,7 @@ func poolIn(country, poolName string) Pool {
 }
 
 func askIn(country string) Request {
-	return Request{Query: Query{Selector: map[string]string{"country": country}}, TTL: time.Minute}
+	return Request{Selector: map[string]string{"country": country}, TTL: time.Minute}
 }
 
 func TestDemand_AWaitingRequestCountsForTheFirstPoolThatCanGrow(t *testing.T) {

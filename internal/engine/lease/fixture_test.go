@@ -81,7 +81,7 @@ func external(host string) func(*fleet.Proxy) {
 }
 
 func ask(target string) Request {
-	return Request{Query: Query{Target: target}, TTL: time.Minute, Principal: "crawler"}
+	return Request{Target: target, TTL: time.Minute, Principal: "crawler"}
 }
 
 func (f *fixture) acquire(tb failer, req Request) Lease {

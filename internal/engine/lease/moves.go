@@ -64,7 +64,7 @@ func (t moveTable) add(m *move) *move {
 		if len(t) >= maxMoves && !t.dropSingle() {
 			return nil
 		}
-		counted = &move{need: need{class: m.class.Clone(), target: m.target}, tier: m.tier, className: m.className}
+		counted = &move{class: m.class.Clone(), target: m.target, tier: m.tier, className: m.className}
 		t[m.key()] = counted
 	}
 
@@ -102,7 +102,7 @@ func movesOf(reported []MovedUp, sites *site.Index) []move {
 	moves := make([]move, len(reported))
 	for i, r := range reported {
 		moves[i] = move{
-			need: need{class: r.class(), target: policy.Target{Host: r.Target}, count: r.Count},
+			class: r.class(), target: policy.Target{Host: r.Target}, count: r.Count,
 			tier: r.Tier,
 		}
 		moves[i].class.Bars = append(sites.Bars(r.Target), r.Bars...)

@@ -9,7 +9,7 @@ import (
 
 func TestMoves_ABusyKindDisplacesOneWithASingleLease(t *testing.T) {
 	table := moveTable{}
-	to := func(host string) *move { return &move{need: need{target: policy.Target{Host: host}}, tier: 1} }
+	to := func(host string) *move { return &move{target: policy.Target{Host: host}, tier: 1} }
 	var live []*move
 	for i := range maxMoves {
 		live = append(live, table.add(to(fmt.Sprint("site", i))))

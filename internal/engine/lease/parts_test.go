@@ -78,7 +78,7 @@ func TestGatewayTable_ASilentGatewayStopsCounting(t *testing.T) {
 func TestWaiters_ARepeatedRequestGetsTheLeaseOfTheFirst(t *testing.T) {
 	ws := newWaiters(10)
 	join := func(body byte) *waiter {
-		return ws.join(&claim{Request: Request{Principal: "crawler", Key: "k", Body: [32]byte{body}}}, "class", nil)
+		return ws.join(&claim{Principal: "crawler", Key: "k", Body: [32]byte{body}}, "class", nil)
 	}
 	first, twin, other := join(1), join(1), join(2)
 	ws.answer(first, outcome{lease: Lease{ID: "1"}})

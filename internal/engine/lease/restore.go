@@ -8,7 +8,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )
@@ -183,7 +182,7 @@ func (r *restorer) liveLease(rec *record, v *storedLease, t *entryTimes) {
 
 	if e := v.VendorExit; e != nil {
 		rec.exit = &VendorExit{
-			Exit:    rotating.Exit{Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices},
+			Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices,
 			Expires: t.end(e.Expires, durationOf(e.Expires-v.Start)),
 		}
 		rec.spent = e.Spent

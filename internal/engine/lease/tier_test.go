@@ -171,7 +171,7 @@ func TestDemand_ReportedMovesAreReplacedAndLapse(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, withSites)
 	f.ledger.SetPool(poolOnTier("own", 0))
-	moved := func(n int) []MovedUp { return []MovedUp{{Query: Query{Target: "shop.example"}, Tier: 1, Count: n}} }
+	moved := func(n int) []MovedUp { return []MovedUp{{Target: "shop.example", Tier: 1, Count: n}} }
 	for _, step := range []struct {
 		what   string
 		report GatewayReport

@@ -14,7 +14,7 @@ func leaseAndRelease(t *testing.T, l *Ledger) string {
 	t.Helper()
 	// Each request brings a target of its own from the wire.
 	got, err := l.Acquire(t.Context(), Request{
-		Query: Query{Target: strings.Clone("shop.example")}, TTL: time.Minute, Principal: "me",
+		Target: strings.Clone("shop.example"), TTL: time.Minute, Principal: "me",
 	})
 	if err = errors.Join(err, l.Release(got.ID, "me")); err != nil {
 		t.Fatal(err)

@@ -26,9 +26,9 @@ func TestPacing_NamesNoHostAndOnlyTheBusiestSites(t *testing.T) {
 
 		queues := map[string]pace.Queue{"a": {Waiting: i, Wait: time.Second}, "b": {Waiting: 1, Wait: 3 * time.Second}}
 		statuses = append(statuses,
-			pace.Status{Key: pace.Key{Namespace: "ns", Site: "ns/" + name}, Host: name, Queues: queues},
+			pace.Status{Namespace: "ns", Site: "ns/" + name, Host: name, Queues: queues},
 			pace.Status{
-				Key: pace.Key{Namespace: "ns", Site: other}, Host: other,
+				Namespace: "ns", Site: other, Host: other,
 				Learned: float64(2 + i), Queues: map[string]pace.Queue{"a": {Waiting: 2}},
 			})
 	}

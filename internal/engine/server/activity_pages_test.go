@@ -124,7 +124,7 @@ func TestActivity_RemembersPagesBeyondItsWindow(t *testing.T) {
 	f.reportAs(t, "g", pagesFrom("news.example", "a", 20))
 	served := f.clock.Now()
 	f.clock.Step(time.Minute)
-	ban := usage.Recent{Figures: usage.Figures{Totals: usage.Totals{Bans: 1}}}
+	ban := usage.Recent{Bans: 1}
 	f.server.o.Activity.Add(&usage.Traffic{Principal: "a", Host: "news.example", Proxy: "ns/near", Recent: ban})
 
 	rows := f.activityOf(t, "a", client.ActivityQuery{}).Rows

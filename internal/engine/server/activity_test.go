@@ -182,7 +182,7 @@ func TestActivity_ListsStalledSitesOnlyToTheirPrincipal(t *testing.T) {
 
 	f.server.o.Activity.Add(&usage.Traffic{
 		Principal: "b", Host: "banned.example",
-		Recent: usage.Recent{Figures: usage.Figures{Totals: usage.Totals{Bans: 1}}},
+		Bans: 1,
 	})
 
 	for principal, want := range map[string]string{
@@ -220,7 +220,7 @@ func TestActivity_ListsStalledSitesOnlyToTheirPrincipal(t *testing.T) {
 func TestActivity_ABroadCrawlLeavesRoomForOthers(t *testing.T) {
 	f := newPacedFixture(t)
 	add := func(principal, host, proxy string) {
-		one := usage.Recent{Figures: usage.Figures{Totals: usage.Totals{Connections: 1}}}
+		one := usage.Recent{Connections: 1}
 		f.server.o.Activity.Add(&usage.Traffic{
 			Principal: principal, Host: host, Proxy: proxy, Group: proxy, Recent: one,
 			OfProxy: gatewayapi.Tries{Connections: 1},
@@ -284,9 +284,7 @@ func TestActivity_OfTenThousandSites(t *testing.T) {
 				OfProxy: gatewayapi.Tries{Connections: n},
 			},
 				usage.Figures{
-					Totals: usage.Totals{
-						Connections: n, Results: usage.Results{OK: n, Tries: n + 1, BlockedTries: 1},
-					},
+					Connections: n, Results: usage.Results{OK: n, Tries: n + 1, BlockedTries: 1},
 					TrafficCost: 1000,
 				})
 		}

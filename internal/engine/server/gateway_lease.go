@@ -18,10 +18,8 @@ func (g *gatewayProtocol) acquireLease(x *exchange, r *http.Request, gateway str
 	}
 
 	req := lease.Request{
-		Query: lease.Query{
-			Namespaces: in.Filter.Namespaces, Selector: in.Filter.Selector, Target: in.Host,
-			Prefer: lease.PreferRotation, Schemes: lease.AllSchemes,
-		},
+		Namespaces: in.Filter.Namespaces, Selector: in.Filter.Selector, Target: in.Host,
+		Prefer: lease.PreferRotation, Schemes: lease.AllSchemes,
 		Principal: in.Principal.Name, Shared: g.auth.shared(), Gateway: gateway,
 		TTL: in.TTL.Duration(), Wait: min(in.Wait.Duration(), maxGatewayWait),
 		Bars: in.Bars, PerRequest: in.PerRequest,

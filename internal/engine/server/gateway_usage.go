@@ -35,15 +35,13 @@ func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, f usage.Figures) {
 	g.o.Activity.Add(&usage.Traffic{
 		Principal: u.Principal, Host: u.Target, Proxy: u.Proxy, Group: u.Group, OfProxy: u.OfProxy,
 		Through: g.o.Fleet.Get(types.NamespacedName{Namespace: namespace, Name: name}),
-		Recent: usage.Recent{
-			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
-			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls,
-			Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
-			UnmirroredRefusals: u.UnmirroredRefusals, SessionMoves: usage.SessionMovesOf(u.SessionMoves),
-			InspectedFailures:    u.InspectedFailures,
-			FailureLatencyMillis: int64(u.FailureLatency), FetchMillis: int64(u.FetchTime),
-			BudgetRefusal: fmt.Sprintf("%.*s", maxBudgetRefusal, u.BudgetRefusal), ProxyRefusal: u.ProxyRefusal,
-			Relayed: u.Relayed, Tunneled: u.Tunneled,
-		},
+		Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
+		Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls,
+		Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
+		UnmirroredRefusals: u.UnmirroredRefusals, SessionMoves: usage.SessionMovesOf(u.SessionMoves),
+		InspectedFailures:    u.InspectedFailures,
+		FailureLatencyMillis: int64(u.FailureLatency), FetchMillis: int64(u.FetchTime),
+		BudgetRefusal: fmt.Sprintf("%.*s", maxBudgetRefusal, u.BudgetRefusal), ProxyRefusal: u.ProxyRefusal,
+		Relayed: u.Relayed, Tunneled: u.Tunneled,
 	})
 }

@@ -20,13 +20,11 @@ func TestLifeOfALease(t *testing.T) {
 	l := f.acquire(t, `{"selector":{"country":"de"},"namespace":"ns","ttlSeconds":60,"target":"shop.example"}`)
 	millis := int64(12)
 	want := leasedProxy{
-		proxyView: proxyView{
-			Namespace: "ns", Name: "a", URL: "http://a.proxies.test:3128",
-			IP: "a.proxies.test", Port: 3128, Provider: "local",
-			Mode: "Managed", Attributes: map[string]string{"country": "de"},
-			Phase: "Ready", Healthy: true, LatencyMillis: &millis,
-			ExitAddress: "198.51.100.7", ActiveLeases: 1, MaxConcurrentLeases: 2,
-		},
+		Namespace: "ns", Name: "a", URL: "http://a.proxies.test:3128",
+		IP: "a.proxies.test", Port: 3128, Provider: "local",
+		Mode: "Managed", Attributes: map[string]string{"country": "de"},
+		Phase: "Ready", Healthy: true, LatencyMillis: &millis,
+		ExitAddress: "198.51.100.7", ActiveLeases: 1, MaxConcurrentLeases: 2,
 		Auth: &authView{testUser, testPassword},
 	}
 	if got := fmt.Sprintf("%+v", l.Proxy.Auth); got != fmt.Sprintf("%+v", want.Auth) {

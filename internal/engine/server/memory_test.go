@@ -16,8 +16,8 @@ func TestMemory_ShowsAPrincipalOnlyItsOwnRefusals(t *testing.T) {
 	near := f.server.o.Fleet.Get(types.NamespacedName{Namespace: "ns", Name: "near"})
 	refusal := func(key string) gatewayapi.Treatment {
 		return gatewayapi.Treatment{
-			Crawl: gatewayapi.Crawl{Namespace: "ns", Site: key, Principal: "a"},
-			Host:  "other.example", Name: "ns/near", ID: near.LeaseKey().ID(), Refused: true,
+			Namespace: "ns", Site: key, Principal: "a",
+			Host: "other.example", Name: "ns/near", ID: near.LeaseKey().ID(), Refused: true,
 		}
 	}
 	f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{

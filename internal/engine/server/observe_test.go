@@ -45,7 +45,7 @@ func (f *fixture) hold(t *testing.T) (ids []string) {
 	f.put("y", func(p *fleet.Proxy) { p.Key.Namespace = "other" })
 	take := func(principal, namespace, session string) {
 		l, err := f.ledger.Acquire(t.Context(), lease.Request{
-			Query: lease.Query{Namespaces: []string{namespace}}, Principal: principal,
+			Namespaces: []string{namespace}, Principal: principal,
 			TTL: time.Minute, Session: lease.Session{ID: session},
 		})
 		if err != nil {

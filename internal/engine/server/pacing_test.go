@@ -156,14 +156,14 @@ func TestUnban_ForgetsTheLearnedRateOfTheSiteWhereThePrincipalSeesAProxy(t *test
 		{"a", "/v1/cooldowns?proxy=ns/near", all},
 	} {
 		f := newPacedFixture(t)
-		for _, name := range strings.Fields(all) {
+		for name := range strings.FieldsSeq(all) {
 			namespace, host, _ := strings.Cut(name, "/")
 			f.askForTurns(t, namespace, host, map[string]int{"a": 1})
 		}
 
 		f.callAs(t, c.principal, "DELETE "+c.path, "")
 		seen := f.pacingSeenBy(t, "observer")
-		for _, name := range strings.Fields(all) {
+		for name := range strings.FieldsSeq(all) {
 			namespace, host, _ := strings.Cut(name, "/")
 			learned := false
 			for _, view := range seen[host] {

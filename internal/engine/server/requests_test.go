@@ -61,7 +61,7 @@ func having(requests ...gatewayapi.RecentRequest) func(gatewayapi.RecentQuery) [
 func pageOf(principal, path string, age gatewayapi.Millis) gatewayapi.RecentRequest {
 	return gatewayapi.RecentRequest{
 		Age: age, Principal: principal, Method: "GET", Host: "shop.example",
-		Path: path, Ending: gatewayapi.Ending{Result: gatewayapi.OK},
+		Path: path, Result: gatewayapi.OK,
 	}
 }
 

@@ -40,7 +40,7 @@ func (s *leaseRoutes) noneMatches(x *exchange, refused *lease.NoMatchError) {
 // can help.
 func (s *leaseRoutes) noMatch(x *exchange, refused *lease.NoMatchError) {
 	body := noMatchBody{
-		errorBody:  errorBody{Error: "no_match", Message: "no proxy matches the request"},
+		Error: "no_match", Message: "no proxy matches the request",
 		Considered: refused.Considered, AtCapacity: refused.AtCapacity,
 		InCooldown: refused.InCooldown, Unhealthy: refused.Unhealthy,
 	}

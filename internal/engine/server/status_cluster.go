@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
@@ -64,10 +62,8 @@ func (pr *Principal) seesAllOf(namespace string) bool {
 // the reasons take their place.
 func poolSummary(pool *v1alpha1.ProxyPool, withMessages bool) *v1alpha1.ProxyPool {
 	summary := &v1alpha1.ProxyPool{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: pool.Namespace, Name: pool.Name,
-			CreationTimestamp: pool.CreationTimestamp, DeletionTimestamp: pool.DeletionTimestamp,
-		},
+		Namespace: pool.Namespace, Name: pool.Name,
+		CreationTimestamp: pool.CreationTimestamp, DeletionTimestamp: pool.DeletionTimestamp,
 		Status: *pool.Status.DeepCopy(),
 	}
 	summary.Spec.Autoscaling = pool.Spec.Autoscaling

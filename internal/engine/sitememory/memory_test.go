@@ -15,8 +15,8 @@ var now = time.Date(2030, 1, 2, 3, 0, 0, 0, time.UTC)
 
 func refuse(m *sitememory.Memory, principal, host string, exit int) {
 	m.Treat(&gatewayapi.Treatment{
-		Crawl: gatewayapi.Crawl{Namespace: "ns", Site: host, Principal: principal},
-		Host:  host, Name: fmt.Sprint("ns/", exit), ID: fmt.Sprint(exit), Refused: true,
+		Namespace: "ns", Site: host, Principal: principal,
+		Host: host, Name: fmt.Sprint("ns/", exit), ID: fmt.Sprint(exit), Refused: true,
 	}, now)
 }
 

@@ -87,7 +87,7 @@ func shadowMessage(shadowed []v1alpha1.ShadowedHost) string {
 func pacingOf(stated site.RateLimit, p usage.Pacing) *v1alpha1.SitePacing {
 	text := func(rate site.Rate) v1alpha1.Rate { return v1alpha1.Rate(rate.String()) }
 	return &v1alpha1.SitePacing{
-		SiteRateLimit:  v1alpha1.SiteRateLimit{Total: text(stated.Total), PerExit: text(stated.PerExit)},
+		Total: text(stated.Total), PerExit: text(stated.PerExit),
 		LearnedPerExit: text(site.RateOf(p.Learned)),
 		Waiting:        int64(p.Waiting), WaitSeconds: int64(p.Wait.Round(time.Second) / time.Second),
 	}

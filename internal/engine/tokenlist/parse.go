@@ -84,8 +84,7 @@ func Parse(data []byte, defaultToken [sha256.Size]byte) ([]Entry, error) {
 		Tokens []entry `json:"tokens"`
 	}
 	if err := json.Unmarshal(raw, &file, json.RejectUnknownMembers(true)); err != nil {
-		var semantic *json.SemanticError
-		if errors.As(err, &semantic) {
+		if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
 			return nil, fmt.Errorf("line %d: %s: unknown field or wrong type; quote a value that looks like a number or a boolean",
 				lineOf(root, semantic.JSONPointer), redactedPath(semantic.JSONPointer))
 		}

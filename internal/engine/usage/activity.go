@@ -169,7 +169,7 @@ func NewActivity(c clock.PassiveClock) *Activity {
 
 // Add records t at the current time.
 func (a *Activity) Add(t *Traffic) {
-	c := cell{cellKey: cellKey{principal: nameOrOther(t.Principal), host: nameOrOther(t.Host)}, Recent: t.Recent}
+	c := cell{principal: nameOrOther(t.Principal), host: nameOrOther(t.Host), Recent: t.Recent}
 	if c.Rule != "" {
 		c.Rule = nameOrOther(c.Rule)
 	}

@@ -16,7 +16,7 @@ import (
 func shopTraffic(proxy string, pages, bans int64) *Traffic {
 	totals := Totals{Connections: pages, Bans: bans, Results: Results{OK: pages}}
 	return &Traffic{
-		Principal: "a", Host: "shop.example", Proxy: proxy, Recent: Recent{Figures: Figures{Totals: totals}},
+		Principal: "a", Host: "shop.example", Proxy: proxy, Totals: totals,
 	}
 }
 

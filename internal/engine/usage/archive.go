@@ -104,7 +104,7 @@ func (a *Archive) AddProbe(p *fleet.Proxy, used money.Traffic) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.addLocked(Probes, Probes, GroupOf(p), &Figures{
-		Totals:      Totals{BytesDown: used.Bytes},
+		BytesDown:   used.Bytes,
 		TrafficCost: a.probes.Traffic(used, p.Price),
 	})
 }

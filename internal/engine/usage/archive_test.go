@@ -76,7 +76,7 @@ func (r *rig) want(q Query, want map[string]string) {
 	}
 }
 
-func requests(n int64) Figures { return Figures{Totals: Totals{Connections: n}} }
+func requests(n int64) Figures { return Figures{Connections: n} }
 
 func member(pool string, perHour money.Amount) *fleet.Proxy {
 	return &fleet.Proxy{
@@ -144,7 +144,7 @@ func TestArchive_SharesHourlyPricesExactlyByRequests(t *testing.T) {
 	r.Add("a", "news.example", own, requests(1))
 	r.Add("a", "shop.example", own, requests(1))
 	r.Add("b", "shop.example", own, requests(1))
-	r.Add("b", "hard.example", vendor, Figures{Totals: Totals{Connections: 97}, TrafficCost: 5 * money.Unit})
+	r.Add("b", "hard.example", vendor, Figures{Connections: 97, TrafficCost: 5 * money.Unit})
 	r.AddProbe(&fleet.Proxy{
 		Key: types.NamespacedName{Namespace: "ns"}, Source: "acme", Price: money.Price{PerGB: 4 * money.Unit},
 	}, money.Traffic{Bytes: 1e6})

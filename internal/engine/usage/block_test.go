@@ -31,10 +31,8 @@ func TestStoredFormat_MatchesTheReleasedOne(t *testing.T) {
 	// The first releases have written no series with both a site and a group.
 	const path, pairsPath = "testdata/stored-v1.json", "testdata/stored-v1-pairs.json"
 	each := Figures{
-		Totals: Totals{
-			Connections: 1, BytesUp: 200, BytesDown: 3e10, Failures: 4, Bans: 5,
-			Results: Results{6, 7, 8, 9, 10},
-		},
+		Connections: 1, BytesUp: 200, BytesDown: 3e10, Failures: 4, Bans: 5,
+		Results:       Results{6, 7, 8, 9, 10},
 		LatencyMillis: 11, TrafficCost: 12 * money.Unit,
 	}
 
@@ -87,7 +85,7 @@ func TestStoredFormat_MatchesTheReleasedOne(t *testing.T) {
 
 func TestRefusals_SurviveARestartAndLeaveTheReleasedFormatReadable(t *testing.T) {
 	r := newRig(t)
-	served, refused := requests(3), Figures{Totals: Totals{Refused: 7}}
+	served, refused := requests(3), Figures{Refused: 7}
 	r.Add("a", "old.example", "", refused)
 	r.clock.Step(3 * day)
 	r.Add("a", "new.example", own, served)
@@ -143,7 +141,7 @@ func TestCacheUse_SurvivesARestartAndLeavesTheReleasedStreamsAsTheyAre(t *testin
 func FuzzUnpack(f *testing.F) {
 	block := pack([]line{{"a", "shop.example", requests(300)}, {"b", "(other)", Figures{HourlyCost: money.Unit}}})
 	f.Add(block)
-	f.Add(pack([]line{{"a", "shop.example", Figures{Totals: Totals{Refused: 300}}}}))
+	f.Add(pack([]line{{"a", "shop.example", Figures{Refused: 300}}}))
 	f.Add(pack([]line{{"a", "shop.example", Figures{Cache: gatewayapi.CacheUse{Hits: 300}}}}))
 	f.Add(inflated(block))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0x0f})

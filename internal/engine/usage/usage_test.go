@@ -143,7 +143,7 @@ func TestActivity_ANewBanDisplacesTheOldestOfTheLargestPrincipal(t *testing.T) {
 	clock := clocktesting.NewFakeClock(midnight)
 	a := NewActivity(clock)
 	ban := func(principal, host string) {
-		a.Add(&Traffic{Principal: principal, Host: host, Recent: Recent{Figures: Figures{Totals: Totals{Bans: 1}}}})
+		a.Add(&Traffic{Principal: principal, Host: host, Bans: 1})
 		clock.Step(time.Millisecond)
 	}
 	ban("narrow", "shop.example")

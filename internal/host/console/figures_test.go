@@ -39,9 +39,9 @@ func TestBudget_SaysSinceWhenItCountsAndByHowMuchItIsOverspent(t *testing.T) {
 	x.put("a", "192.0.2.1")
 	midnight := time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
 	x.must(x.kube.Create(x.Context(), &v1alpha1.Budget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "crawl", Name: "late", CreationTimestamp: metav1.NewTime(midnight.Add(15 * time.Hour))},
-		Spec:       v1alpha1.BudgetSpec{MaxCost: "0.3", Period: "Day"},
-		Status:     v1alpha1.BudgetStatus{SpentCost: "0.31", PeriodStart: new(metav1.NewTime(midnight))},
+		Namespace: "crawl", Name: "late", CreationTimestamp: metav1.NewTime(midnight.Add(15 * time.Hour)),
+		Spec:   v1alpha1.BudgetSpec{MaxCost: "0.3", Period: "Day"},
+		Status: v1alpha1.BudgetStatus{SpentCost: "0.31", PeriodStart: new(metav1.NewTime(midnight))},
 	}))
 	x.open(nil)
 

@@ -166,7 +166,7 @@ func TestPages_ShowRefusalsApartFromFailures(t *testing.T) {
 		gatewayapi.Usage{Principal: "default", Target: "shop.example", Refused: 40})
 	x.remember(gatewayapi.RecentRequest{
 		Principal: "default", Method: "GET", Host: "shop.example", Path: "/private",
-		Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: http.StatusForbidden, Error: "robots_disallowed"},
+		Result: gatewayapi.Failed, Status: http.StatusForbidden, Error: "robots_disallowed",
 	})
 
 	x.open(nil)
@@ -308,7 +308,7 @@ func TestTimeline_BinsUsageAndLeavesOutABinThatJustBegan(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2030, 1, 2, 3, 0, 5, 0, time.UTC)
 	at := func(ago time.Duration, connections int64) client.UsageStep {
-		return client.UsageStep{Start: now.Add(-ago), Usage: client.Usage{Connections: connections}}
+		return client.UsageStep{Start: now.Add(-ago), Connections: connections}
 	}
 	steps := []client.UsageStep{
 		at(20*time.Minute, 60), at(65*time.Second, 120), at(55*time.Second, 120), at(-time.Hour, 1),

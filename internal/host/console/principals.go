@@ -22,7 +22,7 @@ func principalsPage(v *view) any {
 	var holders []client.Holder
 	only := v.Query.Get("principal")
 	for _, h := range fromAPI(v, v.c.feeds.holders) {
-		row := cmp.Or(rows[h.Principal], &principalRow{Usage: client.Usage{Key: h.Principal}})
+		row := cmp.Or(rows[h.Principal], &principalRow{Key: h.Principal})
 		row.Leases, row.Sessions, row.Proxies = row.Leases+h.Leases, row.Sessions+h.Sessions, row.Proxies+1
 		if rows[h.Principal] = row; only == "" || only == h.Principal {
 			holders = append(holders, h)

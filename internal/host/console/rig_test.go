@@ -215,7 +215,7 @@ func (x *rig) populate(text string) {
 			},
 			Status: v1alpha1.BudgetStatus{Conditions: failing},
 		},
-		&v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}, Status: v1alpha1.ProviderHealthStatus{
+		&v1alpha1.ProviderHealth{Name: "cloud", Status: v1alpha1.ProviderHealthStatus{
 			Conditions: failing, Targets: []v1alpha1.ProviderTarget{{
 				Target: text, Message: text,
 				Details: map[string]v1alpha1.ProviderDetail{text: v1alpha1.ProviderDetail(text)},

@@ -100,7 +100,7 @@ func TestPages_StayQuickAndSmallWith10000Sites(t *testing.T) {
 	}
 
 	tries := slices.Repeat([]gatewayapi.RecentTry{
-		{Proxy: "crawl/own-1", Ending: gatewayapi.Ending{Result: gatewayapi.Banned, Status: 403}},
+		{Proxy: "crawl/own-1", Result: gatewayapi.Banned, Status: 403},
 	}, gatewayapi.MaxRecentTries)
 	x.remember(slices.Repeat([]gatewayapi.RecentRequest{{
 		Principal: "default", Method: "GET", Host: "www.site-0.example",

@@ -57,7 +57,7 @@ func (x *rig) putBudget(name, reason string, spec v1alpha1.BudgetSpec, status v1
 	}
 	status.Conditions = append(status.Conditions, exhausted)
 	x.must(x.kube.Create(x.Context(), &v1alpha1.Budget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "crawl", Name: name}, Spec: spec, Status: status,
+		Namespace: "crawl", Name: name, Spec: spec, Status: status,
 	}))
 }
 
@@ -95,13 +95,13 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 		Age: 1000, Took: 300, Waited: 50, Principal: "default", Session: "cart",
 		Moved: gatewayapi.MovedRejected, Method: "GET", Host: "shop.example", Path: "/shoes", Ending: ok,
 		Tries: []gatewayapi.RecentTry{
-			{Proxy: "crawl/own-2", Ending: gatewayapi.Ending{Result: gatewayapi.Banned, Status: 200, Rule: "captcha"}},
+			{Proxy: "crawl/own-2", Result: gatewayapi.Banned, Status: 200, Rule: "captcha"},
 			{Proxy: "crawl/own-1", Ending: refused, Verdict: "refused"},
 			{Proxy: "crawl/gate", Exit: "1234", Ending: ok},
 		},
 	}, gatewayapi.RecentRequest{
 		Principal: "default", Method: "CONNECT", Host: "shop.example",
-		Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: 503, Error: "budget_exhausted"},
+		Result: gatewayapi.Failed, Status: 503, Error: "budget_exhausted",
 	})
 
 	x.open(nil)
@@ -151,7 +151,7 @@ func TestSite_HasFindingsOnlyForRealTrouble(t *testing.T) {
 
 	for seconds, want := range map[float64]int{9: 0, 10: 1} {
 		row := siteRow{
-			Usage:  client.Usage{Key: "slow.example"},
+			Key:    "slow.example",
 			Pacing: []client.PacedTarget{{}, {Waiting: 3, WaitSeconds: seconds}},
 		}
 		if got := row.findings(); len(got) != want {
@@ -299,7 +299,7 @@ func TestSite_ShowsSecondTriesAndBrokenBodies(t *testing.T) {
 	x.remember(gatewayapi.RecentRequest{
 		Principal: "default", Method: "GET", Host: "shop.example", Path: "/shoes", Ending: broken,
 		Tries: []gatewayapi.RecentTry{
-			{Proxy: "crawl/a", Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeOvertaken}},
+			{Proxy: "crawl/a", Result: gatewayapi.Failed, Error: gatewayapi.CodeOvertaken},
 			{Proxy: "crawl/a", Ending: broken, Kind: gatewayapi.SecondTry},
 		},
 	})

@@ -130,7 +130,7 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 // row returns the row of a host, which it adds if there is none.
 func (s *sites) row(host string) *siteRow {
 	if s.byHost[host] == nil {
-		s.byHost[host] = &siteRow{Usage: client.Usage{Key: host}, Now: &idle}
+		s.byHost[host] = &siteRow{Key: host, Now: &idle}
 	}
 	return s.byHost[host]
 }

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
@@ -34,7 +32,7 @@ func sitesWithoutLearning(objects *Objects, listNamespace string) (sites []*v1al
 
 	for _, namespace := range slices.Sorted(maps.Keys(uncovered)) {
 		sites = append(sites, &v1alpha1.Site{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: noLearningSite},
+			Namespace: namespace, Name: noLearningSite,
 			Spec: v1alpha1.SiteSpec{
 				Hosts:    []v1alpha1.SiteHost{site.AnyHost},
 				Learning: v1alpha1.LearningDisabled,

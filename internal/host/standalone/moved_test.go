@@ -33,7 +33,7 @@ func read(t *testing.T, path string) string {
 // startIn does what a start does to the providers file and the state.
 func startIn(t *testing.T, d Dir) {
 	t.Helper()
-	s := &supervisor{Options: Options{Notes: io.Discard}, dir: d}
+	s := &supervisor{Notes: io.Discard, dir: d}
 	var err error
 	s.state, err = d.load()
 	must(t, err)

@@ -99,7 +99,7 @@ func TestReport_NamesEachSettingAndNoSecret(t *testing.T) {
 
 func TestReport_PrintsTheSameChangeOnce(t *testing.T) {
 	var edits []change.Edit
-	for _, name := range strings.Fields("a b c d e") {
+	for name := range strings.FieldsSeq("a b c d e") {
 		edits = append(edits, change.Edit{
 			Before: object(t, "proxy "+name+" {tier: 1}"), After: object(t, "proxy "+name+" {tier: 2}"),
 		})

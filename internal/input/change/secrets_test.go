@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
@@ -37,7 +36,7 @@ func TestReplacesInstance(t *testing.T) {
 	} {
 		secret := func(value string) *corev1.Secret {
 			return &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: c.secret}, Data: map[string][]byte{c.key: []byte(value)},
+				Name: c.secret, Data: map[string][]byte{c.key: []byte(value)},
 			}
 		}
 		if got := ReplacesInstance(spec, c.providerType, secret(c.before), secret(c.after)); got != c.want {

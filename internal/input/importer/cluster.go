@@ -51,7 +51,7 @@ func (c *cluster) load(ctx context.Context, source string) (state, error) {
 	}
 
 	// Of other Secrets, only the names are read.
-	metadata := metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
+	metadata := metav1.PartialObjectMetadataList{APIVersion: "v1", Kind: "SecretList"}
 	err = eachPage(ctx, c, metadata, func(page *metav1.PartialObjectMetadataList) {
 		for _, secret := range page.Items {
 			s.secretNames.Insert(secret.Name)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -182,9 +181,7 @@ func TestImport_LeavesTheObjectsOfOthersAlone(t *testing.T) {
 
 	must(t, w.admin.Delete(t.Context(), w.proxies()[line(key)]))
 	must(t, w.admin.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: w.namespace, Name: "acme-list", Labels: map[string]string{labelSource: "acme"},
-		},
+		Namespace: w.namespace, Name: "acme-list", Labels: map[string]string{labelSource: "acme"},
 	}))
 
 	w.run(3, a+key, "--prune")

@@ -116,7 +116,7 @@ func newWorld(t *testing.T) *world {
 	var err error
 	w.admin, err = connect(w.config)
 	must(t, err)
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "import-"}}
+	namespace := &corev1.Namespace{GenerateName: "import-"}
 	must(t, w.admin.Create(t.Context(), namespace))
 	w.namespace = namespace.Name
 	w.config.Wrap(func(next http.RoundTripper) http.RoundTripper {

@@ -77,12 +77,10 @@ func belongsTo(object metav1.Object, source string) bool {
 
 func newSecret(namespace, name, source string, c credential) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace,
-			Name:      name,
-			Labels:    map[string]string{labelSource: source, v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
-		},
-		Type: corev1.SecretTypeBasicAuth,
+		Namespace: namespace,
+		Name:      name,
+		Labels:    map[string]string{labelSource: source, v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
+		Type:      corev1.SecretTypeBasicAuth,
 		Data: map[string][]byte{
 			corev1.BasicAuthUsernameKey: []byte(c.username),
 			corev1.BasicAuthPasswordKey: []byte(c.password),
@@ -96,8 +94,8 @@ func credentialOf(s *corev1.Secret) credential {
 
 func newProxy(namespace, name, source string) *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{labelSource: source}},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{}},
+		Namespace: namespace, Name: name, Labels: map[string]string{labelSource: source},
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{}},
 	}
 }
 

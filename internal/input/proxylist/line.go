@@ -70,17 +70,17 @@ func parseHeading(line string) (Format, bool) {
 		return Auto, true
 	}
 
-	spelled := ""
+	var spelled strings.Builder
 	for name := range strings.SplitSeq(strings.ReplaceAll(line, "@", ":"), ":") {
 		switch columnNamed(name).field {
 		case fieldAddress:
-			spelled += "host:"
+			spelled.WriteString("host:")
 		case fieldPort:
-			spelled += "port:"
+			spelled.WriteString("port:")
 		case fieldUsername:
-			spelled += "user:"
+			spelled.WriteString("user:")
 		case fieldPassword:
-			spelled += "pass:"
+			spelled.WriteString("pass:")
 		default:
 			return Auto, false
 		}
@@ -88,12 +88,12 @@ func parseHeading(line string) (Format, bool) {
 
 	at := strings.Contains(line, "@")
 	for _, shape := range []Format{HostFirst, UserFirst, UserAtHost, HostAtUser} {
-		if strings.Contains(string(shape), "@") == at && strings.ReplaceAll(string(shape), "@", ":")+":" == spelled {
+		if strings.Contains(string(shape), "@") == at && strings.ReplaceAll(string(shape), "@", ":")+":" == spelled.String() {
 			return shape, true
 		}
 	}
 	// Any other order would be misread.
-	return Auto, spelled == "host:" || spelled == "host:port:"
+	return Auto, spelled.String() == "host:" || spelled.String() == "host:port:"
 }
 
 // readings collects the ways in which one line can be read.

@@ -55,7 +55,7 @@ type Elector struct {
 func New(o Options) *Elector {
 	t := timingWithin(o.Takeover)
 	e := &Elector{
-		mandate: mandate{started: make(chan struct{})},
+		started: make(chan struct{}),
 		o:       o, timing: t, elected: make(chan struct{}),
 		lease:  leaseObject{leases: o.Leases, name: o.Name, self: o.Identity, timing: t},
 		report: reporter{log: o.Log},

@@ -93,7 +93,7 @@ func (l *leaseObject) write(ctx context.Context, change func(*coordinationv1.Lea
 
 	lease := l.known.DeepCopy()
 	if lease == nil {
-		lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: l.name}}
+		lease = &coordinationv1.Lease{Name: l.name}
 		change(lease)
 		lease, err = l.leases.Create(ctx, lease, metav1.CreateOptions{})
 	} else {

@@ -88,7 +88,7 @@ func (s *server) list(ctx context.Context, opts metav1.ListOptions) (runtime.Obj
 	}
 	s.countList()
 	return &corev1.SecretList{
-		ListMeta: metav1.ListMeta{ResourceVersion: secret.ResourceVersion}, Items: []corev1.Secret{*secret},
+		ResourceVersion: secret.ResourceVersion, Items: []corev1.Secret{*secret},
 	}, nil
 }
 
@@ -108,7 +108,7 @@ func (s *server) watch(ctx context.Context, opts metav1.ListOptions) (watch.Inte
 		w.Add(secret)
 		end := map[string]string{metav1.InitialEventsAnnotationKey: "true"}
 		w.Action(watch.Bookmark, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{ResourceVersion: secret.ResourceVersion, Annotations: end},
+			ResourceVersion: secret.ResourceVersion, Annotations: end,
 		})
 	}
 

@@ -136,7 +136,7 @@ func (l *Labeler) set(ctx context.Context, pod string, on bool) error {
 		value = fmt.Sprintf("%q", l.ID)
 	}
 
-	target := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: pod}}
+	target := &metav1.PartialObjectMetadata{Namespace: l.Namespace, Name: pod}
 	target.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Pod"))
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"labels":{%q:%s}}}`, Label, value))
 	err := l.Writer.Patch(ctx, target, patch)

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -36,12 +35,12 @@ func must(t *testing.T, err error) {
 func TestTheLeaderAloneIsLabelled(t *testing.T) {
 	c, err := client.New(controlplane.Config(t), client.Options{})
 	must(t, err)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "label-"}}
+	ns := &corev1.Namespace{GenerateName: "label-"}
 	must(t, c.Create(t.Context(), ns))
 	pod := func(name string, labels map[string]string) {
 		p := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: name, Labels: labels},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
+			Namespace: ns.Name, Name: name, Labels: labels,
+			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
 		}
 		must(t, c.Create(t.Context(), p))
 	}
@@ -70,7 +69,7 @@ func TestTheLeaderAloneIsLabelled(t *testing.T) {
 	}
 	eventually.True(t, "the own Pod alone labelled", settled)
 
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: "former"}}
+	p := &corev1.Pod{Namespace: ns.Name, Name: "former"}
 	must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json",
 		[]byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":"mine"}}}`))))
 	eventually.True(t, "a wait", clk.HasWaiters)
@@ -80,7 +79,7 @@ func TestTheLeaderAloneIsLabelled(t *testing.T) {
 	// Another replica leads by now and has the label, because this process was paused.
 	leading.Store(false)
 	for name, value := range map[string]string{"own": "null", "former": `"mine"`} {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: name}}
+		p := &corev1.Pod{Namespace: ns.Name, Name: name}
 		must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json",
 			[]byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":`+value+`}}}`))))
 	}
@@ -111,11 +110,11 @@ func newSetting(t *testing.T) setting {
 	t.Helper()
 	c, err := client.New(controlplane.Config(t), client.Options{})
 	must(t, err)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "label-"}}
+	ns := &corev1.Namespace{GenerateName: "label-"}
 	must(t, c.Create(t.Context(), ns))
 	must(t, c.Create(t.Context(), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: "own"},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
+		Namespace: ns.Name, Name: "own",
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
 	}))
 	return setting{t, c, ns.Name}
 }
@@ -153,16 +152,16 @@ func TestALeaderIsLabelledAsSoonAsItSurelyLeads(t *testing.T) {
 func TestTheLabelerNeedsOnlyPermissionToListAndPatchPods(t *testing.T) {
 	s := newSetting(t)
 	must(t, s.c.Create(t.Context(), &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "labeller"},
+		Namespace: s.namespace, Name: "labeller",
 		Rules: []rbacv1.PolicyRule{
 			{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list", "patch"}},
 		},
 	}))
 
 	must(t, s.c.Create(t.Context(), &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "labeller"},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "labeller"},
-		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: "operator"}},
+		Namespace: s.namespace, Name: "labeller",
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "labeller"},
+		Subjects: []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: "operator"}},
 	}))
 
 	as := rest.CopyConfig(controlplane.Config(t))
@@ -198,7 +197,7 @@ func TestTheLabelerNeedsOnlyPermissionToListAndPatchPods(t *testing.T) {
 func TestAFailureIsTriedAgain(t *testing.T) {
 	c, err := client.New(controlplane.Config(t), client.Options{})
 	must(t, err)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "label-"}}
+	ns := &corev1.Namespace{GenerateName: "label-"}
 	must(t, c.Create(t.Context(), ns))
 	clk := clocktesting.NewFakeClock(time.Now())
 	l := &leaderlabel.Labeler{
@@ -211,8 +210,8 @@ func TestAFailureIsTriedAgain(t *testing.T) {
 	go func() { ended <- l.Start(ctx) }()
 	eventually.True(t, "a wait after the failure: there is no such Pod yet", clk.HasWaiters)
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: "own"},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
+		Namespace: ns.Name, Name: "own",
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
 	}
 	must(t, c.Create(t.Context(), p))
 	clk.Step(2 * time.Second)

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -55,10 +56,8 @@ func forms(s string) []string {
 
 	out := []string{s}
 	add := func(form string) {
-		for _, have := range out {
-			if have == form {
-				return
-			}
+		if slices.Contains(out, form) {
+			return
 		}
 		out = append(out, form)
 	}

@@ -26,13 +26,14 @@ var detailKey = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$`
 // noise returns a messy backend error that quotes secrets. Different values of n change only the
 // timestamp and the request IDs. more is the number of padding characters to append.
 func noise(n, more int, secrets []string) string {
-	text := fmt.Sprintf("the backend\x00 failed\n\tbadly \xff at 2024-05-01T12:00:%02dZ (request id: req-%04d) in trace 6ba7b810-9dad-11d1-80b4-%012d: "+
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("the backend\x00 failed\n\tbadly \xff at 2024-05-01T12:00:%02dZ (request id: req-%04d) in trace 6ba7b810-9dad-11d1-80b4-%012d: "+
 		"Authorization: Bearer %s, https://user:%s@host.example/path?sig=%s&n=%d", n%60,
-		n, n, answerSentinel, answerSentinel, answerSentinel, n)
+		n, n, answerSentinel, answerSentinel, answerSentinel, n))
 	for _, secret := range secrets {
-		text += " Authorization: Bearer " + secret + " password=" + secret
+		text.WriteString(" Authorization: Bearer " + secret + " password=" + secret)
 	}
-	return text + " and said " + strings.Repeat("ä€", more/2)
+	return text.String() + " and said " + strings.Repeat("ä€", more/2)
 }
 
 // checkTextRules returns the rules for the message and the details of a TargetStatus.

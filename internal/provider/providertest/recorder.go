@@ -3,6 +3,7 @@ package providertest
 import (
 	"context"
 	"fmt"
+	"maps"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -51,9 +52,7 @@ func (r *Recorder) Results() map[string]SubtestResult {
 	r.root.mu.Lock()
 	defer r.root.mu.Unlock()
 	parts := make(map[string]SubtestResult, len(r.root.parts))
-	for name, o := range r.root.parts {
-		parts[name] = o
-	}
+	maps.Copy(parts, r.root.parts)
 	return parts
 }
 

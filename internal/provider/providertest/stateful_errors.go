@@ -40,8 +40,7 @@ func (s *Stateful) wrap(op, id string, err error) error {
 		wrapped = wrapped.WithReason(reason)
 	}
 
-	var a asked
-	if errors.As(err, &a) {
+	if a, ok := errors.AsType[asked](err); ok {
 		wrapped = wrapped.WithRetryAfter(a.delay)
 	}
 	return wrapped
@@ -49,8 +48,7 @@ func (s *Stateful) wrap(op, id string, err error) error {
 
 // causeOf returns the underlying error of a *provider.Error, or err itself for any other error.
 func causeOf(err error) error {
-	var e *provider.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*provider.Error](err); ok {
 		return e.Err
 	}
 	return err

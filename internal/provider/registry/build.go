@@ -94,8 +94,7 @@ func build(ctx context.Context, e Entry, factories map[string]Factory, opts Buil
 
 // named adds the provider's name and line to err, unless err is a *Problem, which already has them.
 func named(e Entry, err error) error {
-	var p *Problem
-	if errors.As(err, &p) {
+	if _, ok := errors.AsType[*Problem](err); ok {
 		return err
 	}
 	return fmt.Errorf("line %d: provider %q: %w", e.Line, e.Name, err)

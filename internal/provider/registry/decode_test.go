@@ -68,7 +68,7 @@ catalog: {small: {weight: 1}}
 	}
 
 	want := config{
-		common: common{Zone: "z"}, Host: "default", Open: true, Share: 0.5, Port: &port, Grace: 90 * time.Second,
+		Zone: "z", Host: "default", Open: true, Share: 0.5, Port: &port, Grace: 90 * time.Second,
 		Idle:    metav1.Duration{Duration: 5 * time.Second},
 		Pools:   []pool{{netip.MustParseAddr("192.0.2.1"), 255}, {Listen: netip.MustParseAddr("2001:db8::1")}},
 		Catalog: map[string]pool{"small": {Weight: 1}}, Extra: map[string]string{"kept": "yes"}, Code: "kept",

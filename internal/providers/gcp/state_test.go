@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
@@ -77,7 +76,7 @@ func TestAddresses(t *testing.T) {
 	none := []*computepb.AccessConfig{}
 	nat := func(ips ...string) (all []*computepb.AccessConfig) {
 		for _, ip := range ips {
-			all = append(all, &computepb.AccessConfig{NatIP: proto.String(ip)})
+			all = append(all, &computepb.AccessConfig{NatIP: new(ip)})
 		}
 		return all
 	}

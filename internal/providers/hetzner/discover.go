@@ -59,7 +59,7 @@ func Discover(
 func (d *driver) projectNames(ctx context.Context) (names []string, err error) {
 	err = d.api.Do(ctx, cloudvm.Request{Name: "list SSH keys"}, func(ctx context.Context) error {
 		keys, resp, err := d.client.SSHKey.List(ctx, hcloud.SSHKeyListOpts{
-			ListOpts: hcloud.ListOpts{LabelSelector: labelProject, PerPage: pageSize},
+			LabelSelector: labelProject, PerPage: pageSize,
 		})
 		for _, key := range keys {
 			if name := key.Labels[labelProject]; projectName.MatchString(name) {

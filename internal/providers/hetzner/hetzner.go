@@ -90,7 +90,7 @@ func (d *driver) sshKeys(ctx context.Context) (keys []*hcloud.SSHKey, err error)
 	err = d.api.Do(ctx, cloudvm.Request{Name: "list SSH keys"}, func(ctx context.Context) error {
 		var resp *hcloud.Response
 		keys, resp, err = d.client.SSHKey.List(ctx, hcloud.SSHKeyListOpts{
-			ListOpts: hcloud.ListOpts{LabelSelector: selector, PerPage: pageSize},
+			LabelSelector: selector, PerPage: pageSize,
 		})
 		return listed(resp, err)
 	})

@@ -79,7 +79,7 @@ func (d *driver) inspectToken(ctx context.Context, f *provider.Findings) {
 
 func (d *driver) inspectLocation(ctx context.Context, name string, f *provider.Findings) bool {
 	locations, err := fetch(ctx, d, "list locations", func(ctx context.Context) ([]*hcloud.Location, *hcloud.Response, error) {
-		return d.client.Location.List(ctx, hcloud.LocationListOpts{ListOpts: hcloud.ListOpts{PerPage: pageSize}})
+		return d.client.Location.List(ctx, hcloud.LocationListOpts{PerPage: pageSize})
 	})
 	var names []string
 	for _, l := range locations {

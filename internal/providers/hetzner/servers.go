@@ -149,8 +149,8 @@ func (d *driver) own(page, size int) hcloud.ServerListOpts {
 
 	slices.Sort(terms)
 	return hcloud.ServerListOpts{
-		ListOpts: hcloud.ListOpts{Page: page, PerPage: size, LabelSelector: strings.Join(terms, ",")},
-		Sort:     []string{"id:asc"},
+		Page: page, PerPage: size, LabelSelector: strings.Join(terms, ","),
+		Sort: []string{"id:asc"},
 	}
 }
 

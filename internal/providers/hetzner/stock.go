@@ -26,7 +26,7 @@ func (d *driver) offers(ctx context.Context) (offers []cloudvm.Offer, _ error) {
 		var resp *hcloud.Response
 		if err := d.api.Do(ctx, cloudvm.Request{Name: "list server types"}, func(ctx context.Context) error {
 			page, resp, err = d.client.ServerType.List(ctx, hcloud.ServerTypeListOpts{
-				ListOpts: hcloud.ListOpts{Page: number, PerPage: pageSize},
+				Page: number, PerPage: pageSize,
 			})
 			return listed(resp, err)
 		}); err != nil {

@@ -67,7 +67,7 @@ func TestForeignSecretIsLeftAlone(t *testing.T) {
 	p := w.provider()
 	req := w.guarded()
 	placed, err := w.kube.CoreV1().Secrets(w.namespace).Create(t.Context(),
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: req.Name}}, metav1.CreateOptions{})
+		&corev1.Secret{Name: req.Name}, metav1.CreateOptions{})
 	must(t0(t), err)
 
 	ref := w.ref(req, 1)

@@ -35,8 +35,8 @@ func (w *world) quota(name string, hard, used amount, scopes ...corev1.ResourceQ
 	w.t.Helper()
 	api := w.kube.CoreV1().ResourceQuotas(w.namespace)
 	q := &corev1.ResourceQuota{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       corev1.ResourceQuotaSpec{Hard: amounts(hard), Scopes: scopes},
+		Name: name,
+		Spec: corev1.ResourceQuotaSpec{Hard: amounts(hard), Scopes: scopes},
 	}
 	q, err := api.Create(context.Background(), q, metav1.CreateOptions{})
 	must(w.t, err)
@@ -138,15 +138,15 @@ func TestUnreadableQuotasHideNoOthers(t *testing.T) {
 func TestDetailsAreBounded(t *testing.T) {
 	w := newT(t)
 	w.extra += "# in every namespace\n"
-	list := corev1.ResourceQuotaList{TypeMeta: metav1.TypeMeta{Kind: "ResourceQuotaList", APIVersion: "v1"}}
+	list := corev1.ResourceQuotaList{Kind: "ResourceQuotaList", APIVersion: "v1"}
 	want := map[string]string{}
 	for i := range 40 {
 		// The values are shuffled and repeat three times. The name breaks the tie at the cutoff,
 		// between ns-01, ns-08 and ns-15.
 		room, namespace := i*17%40/3, fmt.Sprintf("ns-%02d", i)
 		list.Items = append(list.Items, corev1.ResourceQuota{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "q"},
-			Status:     corev1.ResourceQuotaStatus{Hard: amounts(amount{"pods": fmt.Sprint(room)})},
+			Namespace: namespace, Name: "q",
+			Status: corev1.ResourceQuotaStatus{Hard: amounts(amount{"pods": fmt.Sprint(room)})},
 		})
 		if room < 5 || namespace == "ns-01" {
 			want["quota/"+namespace] = fmt.Sprintf("%d Pods left", room)
@@ -173,14 +173,14 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 	w.config.Impersonate = rest.ImpersonationConfig{UserName: user}
 	p := w.provider()
 	ctx, rbac := t.Context(), w.kube.RbacV1()
-	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: "operator"}}
+	role := &rbacv1.Role{Name: "operator"}
 	role, err := rbac.Roles(w.namespace).Create(ctx, role, metav1.CreateOptions{})
 	must(w.t, err)
 
 	_, err = rbac.RoleBindings(w.namespace).Create(ctx, &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "operator"},
-		Subjects:   []rbacv1.Subject{{Kind: "User", Name: user, APIGroup: rbacv1.GroupName}},
-		RoleRef:    rbacv1.RoleRef{Kind: "Role", Name: "operator", APIGroup: rbacv1.GroupName},
+		Name:     "operator",
+		Subjects: []rbacv1.Subject{{Kind: "User", Name: user, APIGroup: rbacv1.GroupName}},
+		RoleRef:  rbacv1.RoleRef{Kind: "Role", Name: "operator", APIGroup: rbacv1.GroupName},
 	}, metav1.CreateOptions{})
 	must(w.t, err)
 

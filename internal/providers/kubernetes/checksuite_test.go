@@ -63,7 +63,7 @@ func TestCheckConforms(t *testing.T) {
 			},
 			Say: func(text string) func() {
 				body, err := json.Marshal(metav1.Status{
-					TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure,
+					Kind: "Status", APIVersion: "v1", Status: metav1.StatusFailure,
 					Message: text, Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden,
 				})
 				must(w.t, err)

@@ -53,9 +53,8 @@ type verdict struct {
 // Secret themselves, so a 404 that gets here is about something else. On a creation it means that
 // the namespace is missing.
 func classify(err error) verdict {
-	var call *callError
 	v := verb("")
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*callError](err); ok {
 		v = call.verb
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {

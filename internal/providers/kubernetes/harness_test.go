@@ -198,7 +198,7 @@ func (w *world) place(id string) func() bool {
 func bare(name string) *corev1.Pod {
 	yes, no := true, false
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: corev1.PodSpec{
 			SecurityContext: &corev1.PodSecurityContext{
 				RunAsNonRoot:   &yes,
@@ -216,7 +216,7 @@ func bare(name string) *corev1.Pod {
 func (w *world) exhaustQuota() (restore func()) {
 	api := w.kube.CoreV1().ResourceQuotas(w.namespace)
 	none := corev1.ResourceList{corev1.ResourcePods: resource.MustParse("0")}
-	q := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "full"}, Spec: corev1.ResourceQuotaSpec{Hard: none}}
+	q := &corev1.ResourceQuota{Name: "full", Spec: corev1.ResourceQuotaSpec{Hard: none}}
 	q, err := api.Create(context.Background(), q, metav1.CreateOptions{})
 	must(w.t, err)
 	if live.kubeconfig == "" {

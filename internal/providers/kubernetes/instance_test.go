@@ -323,8 +323,8 @@ func TestPodSecurityDenialIsPermanent(t *testing.T) {
 	w.wire.add(&fault{match: on(http.MethodPost, "pods"), once: true,
 		do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 			_, err := w.kube.CoreV1().Pods(w.namespace).Create(r.Context(), &corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{Name: "loose"},
-				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
+				Name: "loose",
+				Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
 			}, metav1.CreateOptions{})
 
 			var status apierrors.APIStatus

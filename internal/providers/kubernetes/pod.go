@@ -42,7 +42,7 @@ func (p *Provider) meta(at place, req provider.CreateRequest, m provider.Marks) 
 	if at.namespace == req.Namespace && p.config.Kubeconfig == "" {
 		o.OwnerReferences = []metav1.OwnerReference{{
 			APIVersion: v1alpha1.GroupVersion().String(), Kind: kindProxy,
-			Name: req.ProxyName, UID: types.UID(req.UID), Controller: ptr.To(true),
+			Name: req.ProxyName, UID: types.UID(req.UID), Controller: new(true),
 		}}
 	}
 	return o
@@ -72,13 +72,11 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 	squid := p.squid
 	squid.port, squid.auth = req.Port, req.Credentials != nil
 	pod := &corev1.Pod{ObjectMeta: p.meta(at, req, m)}
-	for key, value := range p.config.Annotations {
-		pod.Annotations[key] = value
-	}
+	maps.Copy(pod.Annotations, p.config.Annotations)
 
 	pod.Spec = corev1.PodSpec{
-		AutomountServiceAccountToken:  ptr.To(false),
-		EnableServiceLinks:            ptr.To(false),
+		AutomountServiceAccountToken:  new(false),
+		EnableServiceLinks:            new(false),
 		TerminationGracePeriodSeconds: ptr.To[int64](stopGrace),
 		RestartPolicy:                 corev1.RestartPolicyAlways,
 		NodeSelector:                  maps.Clone(p.config.NodeSelector),
@@ -86,7 +84,7 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 		TopologySpreadConstraints:     p.spread(),
 		Affinity:                      affinity(req.Placement),
 		SecurityContext: &corev1.PodSecurityContext{
-			RunAsNonRoot: ptr.To(true), RunAsUser: p.user(), RunAsGroup: p.user(), FSGroup: p.user(),
+			RunAsNonRoot: new(true), RunAsUser: p.user(), RunAsGroup: p.user(), FSGroup: p.user(),
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
 		Containers: []corev1.Container{{
@@ -102,15 +100,15 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 			ReadinessProbe: probe(5, 2),
 			LivenessProbe:  probe(10, 3),
 			SecurityContext: &corev1.SecurityContext{
-				AllowPrivilegeEscalation: ptr.To(false), ReadOnlyRootFilesystem: ptr.To(true),
+				AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 				Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			},
 			VolumeMounts: []corev1.VolumeMount{{Name: runVolume, MountPath: runDir}},
 		}},
 		Volumes: []corev1.Volume{{Name: runVolume,
-			VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{
-				Medium: corev1.StorageMediumMemory, SizeLimit: ptr.To(resource.MustParse("4Mi")),
-			}}}},
+			EmptyDir: &corev1.EmptyDirVolumeSource{
+				Medium: corev1.StorageMediumMemory, SizeLimit: new(resource.MustParse("4Mi")),
+			}}},
 	}
 
 	if req.Port < unprivilegedPorts {
@@ -128,9 +126,8 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 			ReadOnly:  true,
 		})
 
-		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: authVolume, VolumeSource: corev1.VolumeSource{
-			Secret: &corev1.SecretVolumeSource{SecretName: at.name, DefaultMode: ptr.To[int32](0o440)},
-		}})
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: authVolume,
+			Secret: &corev1.SecretVolumeSource{SecretName: at.name, DefaultMode: ptr.To[int32](0o440)}})
 	}
 	return pod
 }
@@ -140,12 +137,12 @@ func (p *Provider) user() *int64 {
 	if p.config.OmitUserIDs {
 		return nil
 	}
-	return ptr.To(int64(p.config.RunAsUser))
+	return new(int64(p.config.RunAsUser))
 }
 
 func probe(period, failures int32) *corev1.Probe {
 	return &corev1.Probe{
-		ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromString(portName)}},
+		TCPSocket:     &corev1.TCPSocketAction{Port: intstr.FromString(portName)},
 		PeriodSeconds: period, TimeoutSeconds: 5, FailureThreshold: failures,
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
@@ -16,7 +15,7 @@ func TestStates(t *testing.T) {
 	unready := corev1.PodCondition{Type: corev1.PodReady, Status: corev1.ConditionFalse, Reason: "ContainersNotReady"}
 	waits := func(reason, message string, restarts int32) corev1.ContainerStatus {
 		return corev1.ContainerStatus{Name: container, RestartCount: restarts,
-			Started: ptr.To(false), State: corev1.ContainerState{
+			Started: new(false), State: corev1.ContainerState{
 				Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message},
 			}}
 	}
@@ -80,7 +79,7 @@ func TestStates(t *testing.T) {
 			"the Pod is no longer ready: ContainersNotReady", nil,
 		},
 		{"between its end and its restart",
-			with(corev1.PodRunning, corev1.ContainerStatus{Name: "squid", Started: ptr.To(false),
+			with(corev1.PodRunning, corev1.ContainerStatus{Name: "squid", Started: new(false),
 				State: corev1.ContainerState{
 					Terminated: &corev1.ContainerStateTerminated{ExitCode: 137},
 				}}, unready), unknown, "the Pod is no longer ready: ContainersNotReady", nil},

@@ -171,9 +171,8 @@ func say(code int, contentType, body string) func(*http.Request, http.RoundTripp
 // remake creates a copy of pod, by default under the same name, after applying the given changes.
 func (w *world) remake(pod *corev1.Pod, change ...func(*corev1.Pod)) *corev1.Pod {
 	w.t.Helper()
-	next := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-		Name: pod.Name, Labels: pod.Labels, Annotations: pod.Annotations,
-	}, Spec: pod.Spec}
+	next := &corev1.Pod{
+		Name: pod.Name, Labels: pod.Labels, Annotations: pod.Annotations, Spec: pod.Spec}
 	next.Spec.NodeName = ""
 	for _, f := range change {
 		f(next)

@@ -81,9 +81,8 @@ func newWorld(t providertest.T) *world {
 		return w.wire
 	})
 
-	ns, err := kube.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		GenerateName: "epx-", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"},
-	}}, metav1.CreateOptions{})
+	ns, err := kube.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{
+		GenerateName: "epx-", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}, metav1.CreateOptions{})
 	must(t, err)
 	w.namespace = ns.Name
 	if live.kubeconfig != "" {
@@ -200,8 +199,8 @@ func (w *world) kubelet() {
 			w.remove(pod.Name, pod.UID)
 		case pod.Spec.NodeName == "":
 			err := api.Bind(context.Background(), &corev1.Binding{
-				ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID},
-				Target:     corev1.ObjectReference{Kind: "Node", Name: "node"},
+				Name: pod.Name, UID: pod.UID,
+				Target: corev1.ObjectReference{Kind: "Node", Name: "node"},
 			}, metav1.CreateOptions{})
 			w.tolerate(err)
 		case boots && pod.Status.Phase == corev1.PodPending && pod.Status.PodIP == "":
@@ -220,7 +219,7 @@ func running(ip string) corev1.PodStatus {
 		Phase: corev1.PodRunning, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}},
 		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 		ContainerStatuses: []corev1.ContainerStatus{{
-			Name: "squid", Ready: true, Started: ptr.To(true),
+			Name: "squid", Ready: true, Started: new(true),
 			State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 		}},
 	}

@@ -142,7 +142,7 @@ func many(n int, format string) string {
 func overSSH(more string) string {
 	all := map[string]string{"name": "a", "address": "h", "user": "u", "keyFile": "/k", "knownHostsFile": "/h"}
 	var order []string
-	for _, kv := range strings.Split(more, ", ") {
+	for kv := range strings.SplitSeq(more, ", ") {
 		k, v, _ := strings.Cut(kv, ": ")
 		all[k] = v
 	}
@@ -162,7 +162,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 	url := func(u string) string { return img("url: " + u + ", sha256: " + sha) }
 	machine := func(more string) string {
 		all := "vcpus: 1, memoryMiB: 64, diskGiB: 1"
-		for _, part := range strings.Split(all, ", ") {
+		for part := range strings.SplitSeq(all, ", ") {
 			if k, _, _ := strings.Cut(part, ":"); strings.Contains(more, k+":") {
 				all = strings.TrimPrefix(strings.Replace(", "+all, ", "+part, "", 1), ", ")
 			}

@@ -138,7 +138,7 @@ func TestEventsFollowTheWrite(t *testing.T) {
 	})
 
 	reconcile := func(name string) error {
-		_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: s.ns, Name: name}})
+		_, err := r.Reconcile(t.Context(), ctrl.Request{Namespace: s.ns, Name: name})
 		return err
 	}
 

@@ -134,7 +134,7 @@ func (r *Recorder) admits(s subject) bool {
 }
 
 func subjectOf(regarding runtime.Object, eventtype, reason string) subject {
-	s := subject{class: class{kind: eventtype, reason: reason}}
+	s := subject{kind: eventtype, reason: reason}
 	if regarding == nil {
 		return s
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -62,15 +61,14 @@ func (r *rig) tell(about runtime.Object, eventtype, reason string) {
 }
 
 func proxyNamed(i int) *v1alpha1.Proxy {
-	p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "ns", Name: fmt.Sprintf("p%d", i), UID: types.UID(fmt.Sprint("uid-", i)),
-	}}
+	p := &v1alpha1.Proxy{
+		Namespace: "ns", Name: fmt.Sprintf("p%d", i), UID: types.UID(fmt.Sprint("uid-", i))}
 	p.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	return p
 }
 
 func health(name string) *v1alpha1.ProviderHealth {
-	h := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	h := &v1alpha1.ProviderHealth{Name: name}
 	h.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProviderHealth"))
 	return h
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -84,7 +83,7 @@ func newServer(t *testing.T) *server {
 	must(t, errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
 	c, err := client.NewWithWatch(controlplane.Config(t), client.Options{Scheme: scheme})
 	must(t, err)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "events-"}}
+	ns := &corev1.Namespace{GenerateName: "events-"}
 	must(t, c.Create(t.Context(), ns))
 
 	s := &server{t: t, c: c, ns: ns.Name}
@@ -126,8 +125,8 @@ func (s *server) reconciler(recorder events.EventRecorder, hooks interceptor.Fun
 // create makes a Proxy whose provider is not configured.
 func (s *server) create(ctx context.Context, name string) (*v1alpha1.Proxy, error) {
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: name},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "nowhere"},
+		Namespace: s.ns, Name: name,
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "nowhere"},
 	}
 	err := s.c.Create(ctx, p)
 	p.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))

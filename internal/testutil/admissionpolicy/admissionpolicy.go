@@ -11,7 +11,6 @@ import (
 
 	registrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -35,7 +34,7 @@ func Deny(
 	t.Helper()
 	policy := newPolicy(scope, operation, resources)
 	binding := &registrationv1.ValidatingAdmissionPolicyBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: policy.Name},
+		Name: policy.Name,
 		Spec: registrationv1.ValidatingAdmissionPolicyBindingSpec{
 			PolicyName:        policy.Name,
 			ValidationActions: []registrationv1.ValidationAction{registrationv1.Deny},
@@ -48,7 +47,7 @@ func Deny(
 	}
 
 	isActive := func() bool {
-		trial := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: scope + "-trial"}}
+		trial := &corev1.Namespace{Name: scope + "-trial"}
 		err := c.Create(ctx, trial, client.DryRunAll)
 		return err != nil && strings.Contains(err.Error(), Message)
 	}
@@ -70,7 +69,7 @@ func newPolicy(
 	scope string, operation registrationv1.OperationType, resources []string,
 ) *registrationv1.ValidatingAdmissionPolicy {
 	return &registrationv1.ValidatingAdmissionPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: "freeze-" + rand.String(8)},
+		Name: "freeze-" + rand.String(8),
 		Spec: registrationv1.ValidatingAdmissionPolicySpec{
 			MatchConstraints: &registrationv1.MatchResources{
 				ResourceRules: []registrationv1.NamedRuleWithOperations{

@@ -21,7 +21,7 @@ func HurryDefinitions(ctx context.Context, c client.Client) (stop func()) {
 	g.Start(func() {
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			list := &metav1.PartialObjectMetadataList{
-				TypeMeta: metav1.TypeMeta{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinitionList"},
+				APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinitionList",
 			}
 			if c.List(ctx, list) != nil {
 				return // until the next time

@@ -12,7 +12,6 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -93,7 +92,7 @@ var relics = []struct {
 // would refuse the whole object today.
 func TestReconcilerFinalisesWhatOlderRulesAdmitted(t *testing.T) {
 	kube := newClient(t)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "tightened-"}}
+	ns := &corev1.Namespace{GenerateName: "tightened-"}
 	must(t, kube.Create(t.Context(), ns))
 	strict := &apiextensionsv1.CustomResourceDefinition{}
 	must(t, kube.Get(t.Context(), client.ObjectKey{Name: definitionName}, strict))

@@ -14,7 +14,6 @@ import (
 	compute "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/option"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -67,12 +66,12 @@ func TestAVMIsAProcess(t *testing.T) {
 	defer instances.Close()
 
 	_, err = instances.Insert(t.Context(), &computepb.InsertInstanceRequest{Project: "p", Zone: "us-central1-a", InstanceResource: &computepb.Instance{
-		Name: proto.String("a"), MachineType: proto.String("zones/us-central1-a/machineTypes/e2-small"), Labels: map[string]string{"team": "x"},
-		Disks: []*computepb.AttachedDisk{{Boot: proto.Bool(true), AutoDelete: proto.Bool(true), InitializeParams: &computepb.AttachedDiskInitializeParams{
-			SourceImage: proto.String("projects/debian-cloud/global/images/family/debian-12"),
+		Name: new("a"), MachineType: new("zones/us-central1-a/machineTypes/e2-small"), Labels: map[string]string{"team": "x"},
+		Disks: []*computepb.AttachedDisk{{Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{
+			SourceImage: new("projects/debian-cloud/global/images/family/debian-12"),
 		}}},
 		NetworkInterfaces: []*computepb.NetworkInterface{{AccessConfigs: []*computepb.AccessConfig{{}}}},
-		Metadata:          &computepb.Metadata{Items: []*computepb.Items{{Key: proto.String("user-data"), Value: proto.String("#cloud-config")}}},
+		Metadata:          &computepb.Metadata{Items: []*computepb.Items{{Key: new("user-data"), Value: new("#cloud-config")}}},
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -136,7 +136,7 @@ func (p *sitePage) judge(r *health.Response, result health.Result) visit {
 	path := p.url.RequestURI()
 	summary := p.rules.Summarize(path,
 		&message.Response{Head: r.Head, Body: &message.Buffer{Content: r.Body.Content}}, time.Now())
-	request := &message.Request{Head: message.Head{Method: http.MethodGet}, Path: path}
+	request := &message.Request{Method: http.MethodGet, Path: path}
 	summary = p.rules.CheckExpected(summary, request, &r.Head, func() message.Prefix { return r.Body })
 
 	v := visit{Result: served, Status: r.Head.Status, Cause: summary.Rule, LatencyMillis: millis(result.Latency)}

@@ -32,7 +32,7 @@ type ServeOptions struct {
 
 // NewServe returns the command epx serve.
 func NewServe(f *factory.Factory) *cobra.Command {
-	o := &ServeOptions{startOptions: startOptions{Factory: f}}
+	o := &ServeOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "serve [--proxies LIST | --proxy URL] [-f FILE]",
 		Short: "Run the gateway for a list of proxies, in one process",

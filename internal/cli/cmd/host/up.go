@@ -25,7 +25,7 @@ type UpOptions struct {
 
 // NewUp returns the command epx up.
 func NewUp(f *factory.Factory) *cobra.Command {
-	o := &UpOptions{startOptions: startOptions{Factory: f}}
+	o := &UpOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Run everything on this host, without a cluster",

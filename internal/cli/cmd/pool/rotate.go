@@ -156,7 +156,7 @@ func awaitedMember(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) string
 // deleted member.
 func billedAs(p *v1alpha1.Proxy) kube.Object {
 	if ref := p.PoolRef(); ref != nil {
-		return &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: ref.Name}}
+		return &v1alpha1.ProxyPool{Namespace: p.Namespace, Name: ref.Name}
 	}
 	return p
 }

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -26,10 +25,10 @@ func (o *CreateOptions) credentials(pool *v1alpha1.ProxyPool) *corev1.Secret {
 
 	auth.SecretRef.Name = pool.Name + "-auth"
 	return &corev1.Secret{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: auth.SecretRef.Name, Labels: map[string]string{
+		APIVersion: "v1", Kind: "Secret",
+		Name: auth.SecretRef.Name, Labels: map[string]string{
 			v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelPool: pool.Name,
-		}},
+		},
 		Type:       corev1.SecretTypeBasicAuth,
 		StringData: map[string]string{"username": "crawler", "password": rand.Text()},
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -33,8 +32,8 @@ func (o *CreateOptions) pool() (*v1alpha1.ProxyPool, error) {
 		spec.Attributes[key] = v1alpha1.AttributeValue(value)
 	}
 	pool := &v1alpha1.ProxyPool{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion().String(), Kind: v1alpha1.KindProxyPool},
-		ObjectMeta: metav1.ObjectMeta{Name: o.name},
+		APIVersion: v1alpha1.GroupVersion().String(), Kind: v1alpha1.KindProxyPool,
+		Name: o.name,
 		Spec: v1alpha1.ProxyPoolSpec{Template: v1alpha1.ProxyTemplate{Spec: spec},
 			Rotation: objects.UnlessZero(v1alpha1.Rotation{
 				AfterBans:  o.given.Number("rotate-after-bans", o.afterBans),

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -25,7 +24,7 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 		return nil, exit.Usagef("--mirror cannot be combined with --passthrough, which turns inspection off")
 	}
 
-	object := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Name: o.name}, Spec: o.spec}
+	object := &v1alpha1.Site{Name: o.name, Spec: o.spec}
 	expected, err := o.expect.entries()
 	if err != nil {
 		return nil, err

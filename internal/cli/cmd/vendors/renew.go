@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/spf13/pflag"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -31,7 +30,7 @@ func renew(ctx context.Context, o *CreateOptions) (err error) {
 		return err
 	}
 
-	p, err := existingVendor(ctx, c, &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: o.name}})
+	p, err := existingVendor(ctx, c, &v1alpha1.Proxy{Namespace: namespace, Name: o.name})
 	switch {
 	case err != nil:
 		return err

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -90,8 +89,8 @@ var errNoVendorCredentials = exit.Usagef("put user:pass into %s or --credentials
 func newVendorSecret(p *v1alpha1.Proxy) *corev1.Secret {
 	labels := map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelVendor: p.Name}
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: vendorSecretName(p.Name), Labels: labels},
-		Type:       corev1.SecretTypeBasicAuth,
+		Namespace: p.Namespace, Name: vendorSecretName(p.Name), Labels: labels,
+		Type: corev1.SecretTypeBasicAuth,
 	}
 }
 
@@ -111,7 +110,7 @@ func vendorSecretManifest(p *v1alpha1.Proxy, data map[string][]byte) *corev1.Sec
 func writeVendorSecret(
 	ctx context.Context, c kube.Client, p *v1alpha1.Proxy, data map[string][]byte,
 ) (before, after *corev1.Secret, err error) {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: vendorSecretName(p.Name)}}
+	secret := &corev1.Secret{Namespace: p.Namespace, Name: vendorSecretName(p.Name)}
 	err = c.Get(ctx, kube.ObjectKeyFromObject(secret), secret)
 	switch {
 	case apierrors.IsNotFound(err) && data == nil:

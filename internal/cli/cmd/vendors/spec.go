@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -66,9 +65,9 @@ func (o *CreateOptions) proxy(name string) (*v1alpha1.Proxy, error) {
 	})
 
 	return &v1alpha1.Proxy{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy"},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1alpha1.LabelVendor: name}},
-		Spec:       spec,
+		APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy",
+		Name: name, Labels: map[string]string{v1alpha1.LabelVendor: name},
+		Spec: spec,
 	}, nil
 }
 

@@ -1,8 +1,6 @@
 package siteobject
 
 import (
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -58,7 +56,7 @@ func Object(spec *site.Spec) v1alpha1.Site {
 			out.MaxTier = new(int32(tier))
 		}
 	}
-	return v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: spec.Namespace, Name: spec.Name}, Spec: out}
+	return v1alpha1.Site{Namespace: spec.Namespace, Name: spec.Name, Spec: out}
 }
 
 func responseMatchOf(m site.Match) v1alpha1.ResponseMatch {

@@ -140,13 +140,13 @@ func TestUsage_CountsEachEventInItsOwnColumns(t *testing.T) {
 	}
 
 	banned := site.Summary{
-		Classification: site.Classification{Result: site.Banned, Rule: "rules[0]"},
-		Sign:           site.Sign{Outcome: site.Refused, Name: "403"},
+		Result: site.Banned, Rule: "rules[0]",
+		Outcome: site.Refused, Name: "403",
 	}
 
 	limited := site.Summary{
-		Classification: site.Classification{Result: site.RateLimited},
-		Sign:           site.Sign{Outcome: site.Limited, Name: "429"},
+		Result:  site.RateLimited,
+		Outcome: site.Limited, Name: "429",
 	}
 	for name, c := range map[string]struct {
 		add     func(*accounting.Usage)
@@ -155,30 +155,30 @@ func TestUsage_CountsEachEventInItsOwnColumns(t *testing.T) {
 	}{
 		"a page has a latency": {
 			ended(accounting.Request{
-				Ending: gatewayapi.Ending{Result: gatewayapi.OK}, LastTry: 200 * time.Microsecond,
+				Result: gatewayapi.OK, LastTry: 200 * time.Microsecond,
 			}),
 			usage{Connections: 1, Latency: 40, FetchTime: 1, Results: results{OK: 1}}, gatewayapi.Tries{Connections: 1},
 		},
 		"a tunnel has no result": {
-			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Relayed}, Tunnel: true}),
+			ended(accounting.Request{Result: gatewayapi.Relayed, Tunnel: true}),
 			usage{Connections: 1, Tunneled: true}, gatewayapi.Tries{Connections: 1},
 		},
 		"nor has a plain request without inspection": {
-			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Relayed}}),
+			ended(accounting.Request{Result: gatewayapi.Relayed}),
 			usage{Connections: 1, Relayed: true}, gatewayapi.Tries{Connections: 1},
 		},
 		"a forbidden URL is also banned": {
-			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Banned}, Forbidden: true}),
+			ended(accounting.Request{Result: gatewayapi.Banned, Forbidden: true}),
 			usage{Connections: 1, Latency: 40, Forbidden: 1, Results: results{Banned: 1}},
 			gatewayapi.Tries{Connections: 1},
 		},
 		"a server error is no failure of the proxy": {
-			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: 500}}),
+			ended(accounting.Request{Result: gatewayapi.Failed, Status: 500}),
 			usage{Connections: 1, Failures: 1, ServerErrors: 1}, gatewayapi.Tries{Connections: 1},
 		},
 		"an inspected failure has a latency of its own": {
 			ended(accounting.Request{
-				Ending:    gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft},
+				Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft,
 				Inspected: true,
 			}),
 			usage{Connections: 1, Failures: 1, InspectedFailures: 1, FailureLatency: 40},
@@ -188,7 +188,7 @@ func TestUsage_CountsEachEventInItsOwnColumns(t *testing.T) {
 			func(u *accounting.Usage) {
 				u.AddFailedTry(shop)
 				u.AddRequest(shop, accounting.Request{
-					Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Error: "upstream_failed"},
+					Result: gatewayapi.Failed, Error: "upstream_failed",
 					Blamed: true,
 				})
 			},
@@ -237,7 +237,7 @@ func TestUsage_BoundsTheSignsOfARowAndKeepsCountingTheKnownOnes(t *testing.T) {
 	u := newUsage()
 	for range 2 {
 		for n := range gatewayapi.MaxRejections + 5 {
-			u.AddTry(shop, site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: fmt.Sprint(400 + n)}}, false)
+			u.AddTry(shop, site.Summary{Outcome: site.Refused, Name: fmt.Sprint(400 + n)}, false)
 		}
 	}
 

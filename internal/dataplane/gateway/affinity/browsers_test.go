@@ -15,9 +15,8 @@ func TestBrowsers_ManyCookiesAndSitesCostBoundedMemory(t *testing.T) {
 	fleet, b, now := exitstest.NewFleet(exitstest.Proxy("a"), exitstest.Proxy("b")), &New(nil, nil).browsers, time.Now()
 	for site := range 100 {
 		for _, exit := range []string{"ns/a", "ns/b"} {
-			image := &message.Request{Head: message.Head{
-				Fields: []message.Field{{Name: "Sec-Fetch-Dest", Value: "image"}, {Name: "Cookie", Value: "id=1"}},
-			}}
+			image := &message.Request{
+				Fields: []message.Field{{Name: "Sec-Fetch-Dest", Value: "image"}, {Name: "Cookie", Value: "id=1"}}}
 			image.Inside = message.TLSTunnel
 			req := &pipeline.Request{
 				Request: image, From: exitstest.Client(), SiteHost: fmt.Sprintf("shop-%d.test", site),

@@ -16,7 +16,7 @@ func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *te
 		5 * time.Millisecond: banAsTrial, time.Minute: noEffect,
 	} {
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", began)
-		x := &exit{Exit: Exit{Replaceable: true}, exitState: exitState{servedPage: true}}
+		x := &exit{Replaceable: true, servedPage: true}
 		x.rejectionRun = rejectionRun{since: began, sign: sign, lasting: true}
 		known := moment{s, now}.factsAbout(x, &group{served: began.Add(servedAfter)}, exitEvent{
 			kind: confirmed, sign: sign, sent: now,
@@ -54,8 +54,8 @@ func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
 		5 * time.Second: model.BanAfter, 3 * time.Second: time.Minute,
 	} {
 		s := newScene(sign).site
-		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "a"}}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
-		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "b"}}, Sign: sign, RetryAfter: second}, epoch)
+		s.Judge(Rejection{Exit: Exit{ID: "a"}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
+		s.Judge(Rejection{Exit: Exit{ID: "b"}, Sign: sign, RetryAfter: second}, epoch)
 		if got := s.lastingAfter(&rejectionRun{since: epoch, sign: sign}, epoch); got != want {
 			t.Errorf("after ends of 5s and %v, a ban takes %v, want %v", second, got, want)
 		}
@@ -100,9 +100,9 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 	for singledOut, want := range map[int]exitEffect{0: banExit, 1: noEffect} {
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", epoch)
 		lucky := Exit{ID: "lucky"}
-		s.Judge(Rejection{Request: Request{Exit: lucky, Sent: at(119)}, Sign: sign}, at(119))
+		s.Judge(Rejection{Exit: lucky, Sent: at(119), Sign: sign}, at(119))
 		s.exits[lucky.ID].rejectionRun.singledOut = singledOut
-		s.ObserveServed(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
+		s.ObserveServed(&Served{Exit: lucky, Sent: at(120)}, at(120))
 
 		other := rejectionRun{
 			since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: rules.TestsToRuleOutLuck - 1,
@@ -282,6 +282,6 @@ func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
 
 // purchase returns what rules.Ban decides about an exit with the rejections k.
 func purchase(k rejectionRun, f exitFacts, now time.Time) exitEffect {
-	x := transition{exitState: exitState{rejectionRun: k}}
+	x := transition{rejectionRun: k}
 	return x.askBanRules(f, now)
 }

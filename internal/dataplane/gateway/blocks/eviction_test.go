@@ -36,7 +36,7 @@ func (f fullTable) pauseForAnHour(host string) {
 		if send, ok := effect.(blocks.SendControls); ok {
 			s.Observe(blocks.ControlResult{
 				Check: send.Check, Exit: onlyExit,
-				Summary: site.Summary{Sign: sign, RetryAfter: time.Hour}, Sent: f.now,
+				Sign: sign, RetryAfter: time.Hour, Sent: f.now,
 			}, f.now)
 		}
 	}

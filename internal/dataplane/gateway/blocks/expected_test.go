@@ -9,7 +9,7 @@ import (
 
 var (
 	withPrice    = site.Summary{Grade: site.Served, Has: 1}
-	withoutPrice = site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "lacks a text", NeedsGET: true, Lacks: 1}}
+	withoutPrice = site.Summary{Outcome: site.Refused, Name: "lacks a text", NeedsGET: true, Lacks: 1}
 )
 
 func TestOnlyAPageThatHasHadAnExpectedTextCanShowItsLoss(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 )
 
 // ruleSaysLimit is a response that a Site's rule calls rate_limited.
-var ruleSaysLimit = site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "slow-down", Temporary: true}}
+var ruleSaysLimit = site.Summary{Outcome: site.Limited, Name: "slow-down", Temporary: true}
 
 func TestFindings_NameWhatKeepsAnExitPausedWhileAnotherIsServed(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -8,7 +8,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 func withOldCookies(f *fetch) { f.OldCookies = true }
@@ -85,7 +84,7 @@ func TestARefusedURLMayHaveMetALimitThatItsControlGotPast(t *testing.T) {
 }
 
 func TestFourRejectedURLsPauseTheirLoginOnlyWithTheSignOfALimit(t *testing.T) {
-	byRule := site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "rule", Temporary: true}}
+	byRule := site.Summary{Outcome: site.Limited, Name: "rule", Temporary: true}
 	for response, want := range map[site.Summary]blocks.Verdict{
 		status403: blocks.Paused, byRule: blocks.Paused, status500: blocks.Occasional,
 	} {
@@ -237,8 +236,8 @@ func TestOldCookiesAreBlamedAtOnceUnlessTheExitIsTheCause(t *testing.T) {
 		s.warmUp(exitA)
 		got := s.meet(status403, exitA, withOldCookies)
 		wantEqual(s, "the judgement", got.Diagnosis, blocks.Diagnosis{
-			Ruling: rules.Ruling{Verdict: blocks.Forbidden, BlamesRequest: true, Final: true},
-			Rule:   "AfterControl/exit-works-and-url-is-refused", BlamesCookies: true,
+			Verdict: blocks.Forbidden, BlamesRequest: true, Final: true,
+			Rule: "AfterControl/exit-works-and-url-is-refused", BlamesCookies: true,
 			LastTryRule: "LastTry/old-cookies-are-refused",
 		})
 	})

@@ -21,10 +21,10 @@ type scene struct {
 func newScene(sign site.Sign) scene {
 	s := NewTable(anyPage).Open(Key{}, "shop.test", "team", at(-60))
 	s.history.first = at(-60)
-	x := &exit{Exit: Exit{ID: "a"}, exitState: exitState{phase: working, served: true, servedPage: true}}
+	x := &exit{ID: "a", phase: working, served: true, servedPage: true}
 	s.exits[x.ID] = x
 	s.groups[""] = &group{}
-	r := Rejection{Request: Request{Exit: x.Exit}, Sign: sign, Guesses: 3}
+	r := Rejection{Exit: x.Exit, Sign: sign, Guesses: 3}
 	return scene{moment{s, at(2)}, x, s.groups[""], &RejectedTry{Rejection: r}}
 }
 
@@ -37,11 +37,11 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 	rejectedBefore := func(s scene) {
 		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{
 			Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter,
-		}, Diagnosis{Ruling: rules.Ruling{Verdict: ProbablyOccasional}}))
+		}, Diagnosis{Verdict: ProbablyOccasional}))
 	}
 
 	longEnd := func(s scene) { s.rejection.RetryAfter = time.Minute }
-	newID := func(s scene) { *s.exit = exit{Exit: Exit{Rotating: true}} }
+	newID := func(s scene) { *s.exit = exit{Rotating: true} }
 	inVain := func(s scene) {
 		for _, path := range []string{"/a", "/b", "/c"} {
 			s.site.urls.GaveUp(urls.Request{Path: path}, s.rejection.Sign, true)
@@ -49,19 +49,19 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 	}
 
 	metPausedExit := func(s scene) {
-		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Ruling: rules.Ruling{Verdict: Paused}})
+		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Verdict: Paused})
 		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
 	}
 
 	blamedBefore := func(s scene) {
-		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Ruling: rules.Ruling{Verdict: Occasional}})
+		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Verdict: Occasional})
 		earlier.BlamesRequest = true
 		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
 	}
 
 	strayError := func(s scene) {
 		s.rejection.Earlier = append(s.rejection.Earlier,
-			Settled(Rejection{Sign: badGateway}, Diagnosis{Ruling: rules.Ruling{Verdict: ProbablyOccasional}}))
+			Settled(Rejection{Sign: badGateway}, Diagnosis{Verdict: ProbablyOccasional}))
 	}
 
 	lastTry := func(s scene) { s.rejection.Guesses = 0 }
@@ -222,7 +222,7 @@ func TestSilenceDoesNotCountFromBeforeTheLastResponse(t *testing.T) {
 	check := newCheck(whySilent, e, Origin{}, controls.FrontPage())
 	check.silentSince = epoch
 	s.site.groups[""] = &group{served: at(70)}
-	s.site.Observe(ControlResult{Check: check, Exit: e, Summary: site.Summary{Sign: site.Timeout}, Sent: at(10)}, at(80))
+	s.site.Observe(ControlResult{Check: check, Exit: e, Sign: site.Timeout, Sent: at(10)}, at(80))
 	if s.exit.phase != paused {
 		t.Errorf("the exit is in phase %d, want a pause", s.exit.phase)
 	}

@@ -11,7 +11,7 @@ import (
 func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 	outages := func(n int) func(scene, *episode) {
 		return func(s scene, _ *episode) {
-			s.site.exits["b"] = &exit{exitState: exitState{served: true}}
+			s.site.exits["b"] = &exit{served: true}
 			s.site.history.outages = n
 			s.site.history.outage = period{epoch, at(2)}
 		}

@@ -56,7 +56,7 @@ func TestAWorkingFileExcusesARefusedFileOfTheSameKind(t *testing.T) {
 }
 
 func TestAFindingNamesTheURLsThatMaySimplyBeForbidden(t *testing.T) {
-	blockPage := site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "redirect to /blocked"}}
+	blockPage := site.Summary{Outcome: site.Refused, Name: "redirect to /blocked"}
 	refuseRun := func(s *story, response site.Summary, n int) {
 		for i := range n {
 			s.request(fmt.Sprint("/admin/", i)).meet(response, exitA)

@@ -127,7 +127,7 @@ func TestPeers_GetNoMoreThanTheOperatorAccepts(t *testing.T) {
 	s, exits := newStory(t), list(10)
 	s.warmUp(exits[0])
 	for rule := range gatewayapi.MaxSiteFacts + 1 {
-		s.reply(site.Summary{Sign: site.Sign{Outcome: site.Failed, Name: fmt.Sprint("rule-", rule)}}, times(1))
+		s.reply(site.Summary{Outcome: site.Failed, Name: fmt.Sprint("rule-", rule)}, times(1))
 		s.request("").untilServed(exits[0])
 	}
 	if got := len(s.toldFacts()); got != gatewayapi.MaxSiteFacts {

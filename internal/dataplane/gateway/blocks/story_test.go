@@ -106,17 +106,17 @@ var (
 	okPage     = site.Summary{Grade: site.Served}
 	okFile     = site.Summary{Grade: site.Served, Static: true}
 	status404  = site.Summary{Grade: site.Answered}
-	status403  = site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
-	status429  = site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "429"}}
-	status500  = site.Summary{Sign: site.Sign{Outcome: site.Failed, Name: "500"}}
-	status502  = site.Summary{Sign: site.Sign{Outcome: site.Failed, Name: "502"}}
-	status503  = site.Summary{Sign: site.Sign{Outcome: site.Failed, Name: "503"}}
-	captcha    = site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}}
+	status403  = site.Summary{Outcome: site.Refused, Name: "403"}
+	status429  = site.Summary{Outcome: site.Limited, Name: "429"}
+	status500  = site.Summary{Outcome: site.Failed, Name: "500"}
+	status502  = site.Summary{Outcome: site.Failed, Name: "502"}
+	status503  = site.Summary{Outcome: site.Failed, Name: "503"}
+	captcha    = site.Summary{Outcome: site.Refused, Name: "challenge", Final: true}
 	noConnect  = site.Summary{Sign: site.NoConnection}
 	connReset  = site.Summary{Sign: site.Reset}
 	timedOut   = site.Summary{Sign: site.Timeout}
 	proxyFails = site.Summary{
-		Sign: site.Sign{Outcome: site.Unreachable, Name: "the control has not got as far as the site"},
+		Outcome: site.Unreachable, Name: "the control has not got as far as the site",
 	}
 )
 
@@ -237,8 +237,8 @@ func (s *story) request(path string, options ...option) *fetch {
 	f.Path = path
 	f.Use = ownership.AsSent
 	f.Origin = blocks.Origin{
-		Site:     storyKey,
-		Audience: blocks.Audience{Principal: "team", Address: "shop.test:443", Host: "shop.test"},
+		Site:      storyKey,
+		Principal: "team", Address: "shop.test:443", Host: "shop.test",
 	}
 
 	for _, o := range slices.Concat(s.defaults, options) {

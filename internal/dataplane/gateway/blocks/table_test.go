@@ -42,7 +42,7 @@ func reject(s *blocks.Site, e blocks.Exit, sign site.Sign, now time.Time) []bloc
 		send, ok := effect.(blocks.SendControls)
 		for ok && s.NextStep(send.Check, now).Kind == blocks.Urgent {
 			effects = append(effects, s.Observe(blocks.ControlResult{
-				Check: send.Check, Exit: e, Summary: site.Summary{Sign: sign}, Sent: now,
+				Check: send.Check, Exit: e, Sign: sign, Sent: now,
 			}, now)...)
 		}
 	}

@@ -2,6 +2,7 @@ package blocks
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -75,7 +76,8 @@ func (t Tracer) Verdict(d Diagnosis, about Subject) {
 		return
 	}
 
-	sentence := fmt.Sprintf("verdict on %v: %v, by %s", about, d.Verdict, d.Rule)
+	var sentence strings.Builder
+	sentence.WriteString(fmt.Sprintf("verdict on %v: %v, by %s", about, d.Verdict, d.Rule))
 	for _, field := range []struct {
 		isSet bool
 		name  string
@@ -90,10 +92,10 @@ func (t Tracer) Verdict(d Diagnosis, about Subject) {
 		{d.ExtraTries > 0 && !d.Final, fmt.Sprintf("ExtraTries: %d of the tries so far prove little", d.ExtraTries)},
 	} {
 		if field.isSet {
-			sentence += ", " + field.name
+			sentence.WriteString(", " + field.name)
 		}
 	}
-	t(Traced{Subject: about, Sentence: sentence})
+	t(Traced{Subject: about, Sentence: sentence.String()})
 }
 
 // The texts with which a trace names phases, events and facts.
@@ -144,7 +146,7 @@ var (
 func (m moment) isTraced() bool { return m.site.table.Trace != nil }
 
 func (m moment) trace(format string, values ...any) {
-	m.site.table.Trace(Traced{Subject: Subject{Site: m.site.key}, Sentence: fmt.Sprintf(format, values...)})
+	m.site.table.Trace(Traced{Site: m.site.key, Sentence: fmt.Sprintf(format, values...)})
 }
 
 // timeUntil returns "" for a time that has passed.

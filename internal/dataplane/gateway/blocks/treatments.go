@@ -10,7 +10,7 @@ func (m moment) noteTreatment(x *exit, refused bool) {
 		return
 	}
 	s.table.treatments = append(s.table.treatments, gatewayapi.Treatment{
-		Crawl: gatewayapi.Crawl{Namespace: s.key.Namespace, Site: s.key.Site, Principal: s.principal},
-		Host:  s.Host, Name: x.Name, ID: x.ID, Refused: refused,
+		Namespace: s.key.Namespace, Site: s.key.Site, Principal: s.principal,
+		Host: s.Host, Name: x.Name, ID: x.ID, Refused: refused,
 	})
 }

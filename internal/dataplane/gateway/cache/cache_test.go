@@ -96,9 +96,9 @@ func linesOf(h *message.Head) (lines []string) {
 
 func (r *rig) request(principal, path string, lines ...string) *pipeline.Request {
 	m := &message.Request{
-		Head:        message.Head{Method: http.MethodGet, Fields: fieldsOf(append(lines, "Sec-Fetch-Dest: script")...)},
-		Destination: message.Destination{Address: exitstest.Address, Inside: message.TLSTunnel},
-		Path:        path, Client: message.NoClient{},
+		Method: http.MethodGet, Fields: fieldsOf(append(lines, "Sec-Fetch-Dest: script")...),
+		Address: exitstest.Address, Inside: message.TLSTunnel,
+		Path: path, Client: message.NoClient{},
 	}
 	req := &pipeline.Request{
 		Request: m, From: &exits.Client{Principal: principal, Session: "only", Cache: true},

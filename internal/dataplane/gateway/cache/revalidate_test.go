@@ -278,7 +278,7 @@ func TestAFailedRevalidation_ServesNoStoredBodyAndGivesItsRoomBack(t *testing.T)
 			return response("script", tag)
 		case 2:
 			return &message.Response{
-				Head: message.Head{Status: http.StatusNotFound}, Body: &message.Buffer{Content: []byte("gone")},
+				Status: http.StatusNotFound, Body: &message.Buffer{Content: []byte("gone")},
 			}
 		}
 		return nil

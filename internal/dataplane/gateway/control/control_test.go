@@ -40,7 +40,7 @@ func (f responder) RoundTrip(
 }
 
 func withStatus(status int) (*message.Response, *transport.Fault) {
-	return &message.Response{Head: message.Head{Status: status}, Body: &message.Buffer{}}, nil
+	return &message.Response{Status: status, Body: &message.Buffer{}}, nil
 }
 
 // scene is a crawl that has got the page /known, and then a 403 for /secret. The zero value has a
@@ -110,10 +110,8 @@ func (s scene) play(t *testing.T) (o outcome) {
 			Sign: site.Sign{Outcome: site.Refused, Name: "403"},
 		}
 		sender.Start(rejected.End(exits.Conclusion{Suspect: suspect}), &message.Request{
-			Head: message.Head{Method: http.MethodPost, Fields: s.fields, Length: 2},
-			Destination: message.Destination{
-				Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel,
-			},
+			Method: http.MethodPost, Fields: s.fields, Length: 2,
+			Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel,
 			Authority: exitstest.Host, Path: "/secret", Body: &message.Buffer{Content: []byte("{}")},
 		})
 		synctest.Wait()
@@ -245,9 +243,8 @@ func TestSender_ReportsWhatTheControlRequestHasShown(t *testing.T) {
 func TestSummarize_A304ForAScriptIsStaticLikeTheScript(t *testing.T) {
 	try := exitstest.NewFleet(exitstest.Proxy("a")).Try(t, "", "/")
 	for destination, want := range map[string]bool{"script": true, "document": false} {
-		req := &message.Request{Head: message.Head{
-			Method: http.MethodGet, Fields: []message.Field{{Name: "Sec-Fetch-Dest", Value: destination}},
-		}, Path: "/a"}
+		req := &message.Request{
+			Method: http.MethodGet, Fields: []message.Field{{Name: "Sec-Fetch-Dest", Value: destination}}, Path: "/a"}
 		resp, _ := withStatus(http.StatusNotModified)
 		if got := control.Summarize(try, &transport.Attempt{Route: try.Route()},
 			req, resp, time.Now()).Static; got != want {

@@ -29,7 +29,7 @@ func controlRequest(template *message.Request, c *exits.ControlRequest, method s
 	}
 
 	req := &message.Request{
-		Head:  message.Head{Method: method, Target: "http://" + template.Authority + path},
+		Method: method, Target: "http://" + template.Authority + path,
 		Style: template.Style, Destination: template.Destination,
 		Authority: template.Authority, Path: path, Client: message.NoClient{},
 	}

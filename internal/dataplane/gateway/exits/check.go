@@ -278,12 +278,12 @@ func (c *Check) recordLocked(got ControlResult, now time.Time) []*Check {
 func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 	t, sites := c.try, c.m.evidence.Sites
 	control := scopes.Request{
-		Classes: scopes.Classes{Path: scopes.ClassOf(t.subject.Host, c.sent.Path)},
-		Exit:    t.subject.ExitID,
-		Sent:    t.sent,
+		Path: scopes.ClassOf(t.subject.Host, c.sent.Path),
+		Exit: t.subject.ExitID,
+		Sent: t.sent,
 	}
 	if sites.Scopes(t.subject.SiteKey()).Knows(control.Path) {
-		response := evidence.ClassResponse{Response: scopes.Response{Request: control, URL: c.sent.Path}, Summary: s}
+		response := evidence.ClassResponse{Request: control, URL: c.sent.Path, Summary: s}
 		c.m.carryOut(t, sites.RecordClass(&t.subject, &response, now), now)
 	}
 }

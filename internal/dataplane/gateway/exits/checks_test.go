@@ -376,11 +376,11 @@ func TestControl_ThatFailsThroughAFlakyProxyIsRepeated(t *testing.T) {
 		want   bool
 	}{
 		"if it cannot connect": {
-			exits.ControlResult{Summary: site.Summary{Sign: site.NoConnection}, Conclusive: true},
+			exits.ControlResult{Sign: site.NoConnection, Conclusive: true},
 			true,
 		},
 		"not if it gets a page":      {exits.ControlResult{Summary: page, Conclusive: true}, false},
-		"not if it has been cut off": {exits.ControlResult{Summary: site.Summary{Sign: site.NoConnection}}, false},
+		"not if it has been cut off": {exits.ControlResult{Sign: site.NoConnection}, false},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")

@@ -59,7 +59,7 @@ func TestBadCertificate_IsTakenForAForgery(t *testing.T) {
 // the page through b.
 func TestRefusalWithoutAControl_IsCheckedAgainWithThePageThatWorkedElsewhere(t *testing.T) {
 	nothing := func(*gateway) {}
-	lacking := site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "expect", Lacks: 1}}
+	lacking := site.Summary{Outcome: site.Refused, Name: "expect", Lacks: 1}
 	type row struct {
 		kind                option
 		meanwhile           func(*gateway)

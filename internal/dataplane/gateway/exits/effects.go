@@ -6,7 +6,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // record passes an event of t to package evidence, and carries out the effects. Like carryOut, it
@@ -72,14 +71,12 @@ func (t *Try) described() blocks.Request {
 	}
 
 	origin := blocks.Origin{
-		Site: t.subject.Scope.Key,
-		Audience: blocks.Audience{
-			Principal:  t.client.Principal,
-			Group:      t.spec.Group,
-			Address:    page.Address,
-			ServerName: page.ServerName,
-			Host:       page.Authority,
-		},
+		Site:        t.subject.Scope.Key,
+		Principal:   t.client.Principal,
+		Group:       t.spec.Group,
+		Address:     page.Address,
+		ServerName:  page.ServerName,
+		Host:        page.Authority,
 		ControlPath: governing.ControlPath(), NoControls: governing.MaxTries() == 1, NoLearning: !governing.Learns(),
 	}
 
@@ -101,12 +98,10 @@ func (t *Try) described() blocks.Request {
 func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 	r := t.request()
 	response := evidence.ClassResponse{
-		Response: scopes.Response{
-			Request:     r.inClass(t.exit, t.sent),
-			URL:         r.Page.Path,
-			WasRejected: len(r.rejections) > 0,
-		},
-		Summary: s, Tests: t.admission.scopeTest,
+		Request:     r.inClass(t.exit, t.sent),
+		URL:         r.Page.Path,
+		WasRejected: len(r.rejections) > 0,
+		Summary:     s, Tests: t.admission.scopeTest,
 	}
 	m.carryOut(t, m.evidence.Sites.RecordClass(&t.subject, &response, now), now)
 	if !t.admission.isTrial { // a trial request through a blocked group must end in the record in which it began

@@ -82,7 +82,7 @@ func TestCrawlDelay_PacesPagesAndIsNamedInRefusals(t *testing.T) {
 func (g *gateway) paceAfterLimit(key string) {
 	now := time.Now()
 	limit := blocks.Limit{
-		Limit: gatewayapi.Limit{Accepted: 5, Span: 20_000, Pause: 1000, Closed: 1000}, Began: now, At: now,
+		Accepted: 5, Span: 20_000, Pause: 1000, Closed: 1000, Began: now, At: now,
 	}
 	g.pacing.Learn(blocks.Key{Namespace: exitstest.Namespace, Site: key}, limit)
 }

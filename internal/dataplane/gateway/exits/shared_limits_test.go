@@ -246,7 +246,7 @@ func (g *gateway) outageFor(length time.Duration, response site.Summary) {
 }
 
 func TestOutage_DelaysRequestsOnlyWhileWaitingCanHelp(t *testing.T) {
-	badGateway := site.Summary{Sign: site.Sign{Outcome: site.Failed, Name: "502"}} // No exit is banned for it.
+	badGateway := site.Summary{Outcome: site.Failed, Name: "502"} // No exit is banned for it.
 
 	story(t, "lets each request use up its wait, and says that the site is down", func(g *gateway) {
 		g.outage(overloaded)

@@ -18,15 +18,15 @@ import (
 // The responses that the sites of a story give.
 var (
 	page       = site.Summary{Grade: site.Served}
-	forbidden  = site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
-	challenge  = site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}}
-	tooMany    = site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "429"}}
-	overloaded = site.Summary{Sign: site.Sign{Outcome: site.Failed, Name: "503"}}
+	forbidden  = site.Summary{Outcome: site.Refused, Name: "403"}
+	challenge  = site.Summary{Outcome: site.Refused, Name: "challenge", Final: true}
+	tooMany    = site.Summary{Outcome: site.Limited, Name: "429"}
+	overloaded = site.Summary{Outcome: site.Failed, Name: "503"}
 	timeout    = site.Summary{Sign: site.Timeout}
 )
 
 func retryAfter(d time.Duration) site.Summary {
-	return site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "429", HasRetryAfter: true}, RetryAfter: d}
+	return site.Summary{Outcome: site.Limited, Name: "429", HasRetryAfter: true, RetryAfter: d}
 }
 
 // option is how a request differs from a plain request for the shop.

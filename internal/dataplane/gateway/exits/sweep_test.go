@@ -47,8 +47,8 @@ func TestSweep_ForgetsAProxyThatIsGoneAndWasNotUsedSinceThePreviousOne(t *testin
 				Scope: evidence.Scope{Key: blocks.Key{Site: "shop.test"}}, Host: "shop.test", Principal: "team",
 			}, now)
 			known.Judge(blocks.Rejection{
-				Request: blocks.Request{Exit: exit, Sent: now},
-				Sign:    site.Sign{Outcome: site.Limited}, Guesses: 1,
+				Exit: exit, Sent: now,
+				Sign: site.Sign{Outcome: site.Limited}, Guesses: 1,
 			}, now)
 
 			m.Apply(&c.first, c.snapshot)

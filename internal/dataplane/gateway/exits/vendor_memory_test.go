@@ -48,7 +48,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 		Cooldowns: []gatewayapi.Cooldown{{Owner: "banned", Target: "shop.test", Banned: true, Left: 3_600_000}},
 	}, true)
 
-	challenge := site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}}
+	challenge := site.Summary{Outcome: site.Refused, Name: "challenge", Final: true}
 	use := func(ids int) (heap int64) {
 		for n := range ids {
 			var search Search

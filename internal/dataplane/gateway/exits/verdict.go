@@ -205,7 +205,7 @@ func (s *suspicion) readVerdict(waits bool) (Explanation, Assessment, <-chan str
 	found := Explanation{Diagnosis: rejection.Diagnosis}
 	shortcut := rules.WhileWaiting.Decide(s.waitView(waits, now))
 	if shortcut.Matched() {
-		found.Diagnosis = blocks.Diagnosis{Ruling: rules.Ruling{Verdict: shortcut.Then.Verdict}, Rule: shortcut.Rule}
+		found.Diagnosis = blocks.Diagnosis{Verdict: shortcut.Then.Verdict, Rule: shortcut.Rule}
 		found.Basis = shortcut.Then.Basis
 	}
 	if shortcut.Rule != s.tracedRule { // a waiting request is woken many times

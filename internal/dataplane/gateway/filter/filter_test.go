@@ -58,9 +58,9 @@ func (r rules) apply(t *testing.T, req *pipeline.Request) *message.Failure {
 
 func get(host, path string, fields ...message.Field) *pipeline.Request {
 	m := &message.Request{
-		Head:        message.Head{Method: http.MethodGet, Fields: fields},
-		Destination: message.Destination{Host: host, Address: net.JoinHostPort(host, "443")},
-		Path:        path,
+		Method: http.MethodGet, Fields: fields,
+		Host: host, Address: net.JoinHostPort(host, "443"),
+		Path: path,
 	}
 	return &pipeline.Request{Request: m, From: &exits.Client{}, SiteHost: message.CanonicalHost(host), Inspected: true}
 }

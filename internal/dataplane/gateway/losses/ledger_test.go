@@ -87,7 +87,7 @@ func TestLedger_CountsPagesAndLosses(t *testing.T) {
 		"a cancelled call":            {outcomes: []Outcome{as(Call, left)}, apart: 1},
 		"a cancelled retry of a call": {outcomes: []Outcome{as(Call, banned), as(Call, left)}, lost: 1},
 		"a tunnel": {
-			outcomes: []Outcome{{Method: "CONNECT", Ending: gatewayapi.Ending{Result: gatewayapi.Relayed}}},
+			outcomes: []Outcome{{Method: "CONNECT", Result: gatewayapi.Relayed}},
 		},
 		"a GET after a HEAD":             {outcomes: []Outcome{head, get("/a", page)}, pages: 1},
 		"a GET that fails like its HEAD": {outcomes: []Outcome{head, get("/a", banned)}, lost: 1},
@@ -181,8 +181,8 @@ func TestRoleOf_FollowsTheSecFetchFields(t *testing.T) {
 
 func TestURLOf_HasOnlyPrintableCharacters(t *testing.T) {
 	m := &message.Request{
-		Destination: message.Destination{Address: "shop.test:443", Inside: message.TLSTunnel},
-		Path:        "/a?q=\xff\x1b",
+		Address: "shop.test:443", Inside: message.TLSTunnel,
+		Path: "/a?q=\xff\x1b",
 	}
 	if got := URLOf(m); got != "https://shop.test/a?q=%FF%1B" {
 		t.Error(got)

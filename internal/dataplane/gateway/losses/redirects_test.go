@@ -93,14 +93,14 @@ func TestLedger_ARedirectThatIsAnUnknownBlockPageIsSubtractedOnce(t *testing.T) 
 	l := NewLedger()
 	l.Add(response("a", "/", 200))
 	l.Add(redirect("/b", "/blocked"))
-	l.Revoke(Copies{UnknownPage: UnknownPage{Host: "a", Status: 302}, Responses: 1})
+	l.Revoke(Copies{Host: "a", Status: 302, Responses: 1})
 	if uncounted := l.Yield().Redirects; l.Pages() != 1 || uncounted != 0 {
 		t.Errorf("of %d pages, %d do not count", l.Pages(), uncounted)
 	}
 }
 
 func TestURLOf_IgnoresTheCaseOfTheHost(t *testing.T) {
-	m := &message.Request{Destination: message.Destination{Address: "Shop.test:80"}, Path: "/A"}
+	m := &message.Request{Address: "Shop.test:80", Path: "/A"}
 	if got := URLOf(m); got != "http://shop.test/A" {
 		t.Errorf("the URL is %s", got)
 	}

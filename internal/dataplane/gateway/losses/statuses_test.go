@@ -9,7 +9,7 @@ import (
 func response(host, path string, status int) Outcome {
 	return Outcome{
 		Method: "GET", Host: host, URL: "https://" + host + path,
-		Ending: gatewayapi.Ending{Result: gatewayapi.OK, Status: status},
+		Result: gatewayapi.OK, Status: status,
 	}
 }
 

@@ -23,8 +23,8 @@ var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // get returns a request over HTTPS. Each field has the form "Name: value".
 func get(path string, fields ...string) *message.Request {
 	req := &message.Request{
-		Head:        message.Head{Method: http.MethodGet},
-		Destination: message.Destination{Address: address, Inside: message.TLSTunnel}, Path: path,
+		Method:  http.MethodGet,
+		Address: address, Inside: message.TLSTunnel, Path: path,
 	}
 	for _, field := range fields {
 		name, value, _ := strings.Cut(field, ": ")

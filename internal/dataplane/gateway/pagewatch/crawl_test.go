@@ -35,7 +35,7 @@ func (p page) response(path string, id int) *message.Response {
 	if p.location != "" {
 		location := message.Field{Name: "Location", Value: p.location + "?from=" + path}
 		return &message.Response{
-			Head: message.Head{Status: http.StatusFound, Fields: []message.Field{location}},
+			Status: http.StatusFound, Fields: []message.Field{location},
 			Body: &message.Buffer{},
 		}
 	}
@@ -131,9 +131,9 @@ func (cr *crawl) RoundTrip(_ context.Context, req *pipeline.Request) (*message.R
 // get returns once the check that the response may cause has ended.
 func (cr *crawl) get(path string, fields ...message.Field) {
 	m := &message.Request{
-		Head:        message.Head{Method: http.MethodGet, Fields: fields},
-		Destination: message.Destination{Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel},
-		Authority:   exitstest.Host, Path: path, Client: message.NoClient{},
+		Method: http.MethodGet, Fields: fields,
+		Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel,
+		Authority: exitstest.Host, Path: path, Client: message.NoClient{},
 	}
 	req := &pipeline.Request{
 		Request: m, From: exitstest.Client(), SiteHost: exitstest.Host, Inspected: true, Filters: filters{},

@@ -16,7 +16,7 @@ var content = make([]byte, MaxSize)
 func fill(t *testing.T, s *Store, principal string) (total int) {
 	for {
 		req := &message.Request{
-			Head: message.Head{Length: message.Chunked}, Body: &arriving{message.Buffer{Content: content}},
+			Length: message.Chunked, Body: &arriving{message.Buffer{Content: content}},
 		}
 		held, err := s.Buffer(principal, req)
 		if err != nil || req.IsWhole() != (held > 0) {

@@ -15,7 +15,7 @@ func TestRecent_AFastCrawlPushesOutOnlyItsOwnSmoothRequests(t *testing.T) {
 		var r Record
 		r.Begin("GET", strconv.FormatUint(log.last+1, 10), time.Time{})
 		for _, result := range tries {
-			r.AddTry(Try{Proxy: &gatewayapi.Proxy{}, Ending: gatewayapi.Ending{Result: result}})
+			r.AddTry(Try{Proxy: &gatewayapi.Proxy{}, Result: result})
 		}
 		log.Add(principal, "", host, &r, r.Arrived)
 	}

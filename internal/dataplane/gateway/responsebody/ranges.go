@@ -74,7 +74,7 @@ func (v Version) IsOutdatedBy(resp *message.Head) bool {
 func rangeOf(resp *message.Head) (part Part, valid bool) {
 	switch resp.Status {
 	case http.StatusOK:
-		part = Part{Version: Version{size: resp.Length}, End: resp.Length}
+		part = Part{size: resp.Length, End: resp.Length}
 		valid = resp.Length > 0
 	case http.StatusPartialContent:
 		part, valid = parseContentRange(value(resp, "Content-Range"))
@@ -93,7 +93,7 @@ func parseContentRange(text string) (_ Part, valid bool) {
 	if !isBytes || cmp.Or(errFirst, errLast, errSize) != nil || first > last || last >= size {
 		return Part{}, false
 	}
-	return Part{Version: Version{size: int64(size)}, Start: int64(first), End: int64(last) + 1}, true
+	return Part{size: int64(size), Start: int64(first), End: int64(last) + 1}, true
 }
 
 // strongValidator returns the strong ETag of resp or, if resp has no ETag at all, a Last-Modified

@@ -42,7 +42,7 @@ func newStage(next pipeline.Stage) *resume.Stage {
 
 func newRequest(fields ...message.Field) *pipeline.Request {
 	m := &message.Request{
-		Head: message.Head{Method: http.MethodGet, Fields: fields}, Path: "/file", Client: message.NoClient{},
+		Method: http.MethodGet, Fields: fields, Path: "/file", Client: message.NoClient{},
 	}
 	req := &pipeline.Request{Request: m, From: exitstest.Client(), SiteHost: exitstest.Host, Inspected: true}
 	req.Record.Begin(m.Method, m.Path, time.Now())
@@ -153,7 +153,7 @@ func (o *origin) RoundTrip(_ context.Context, req *pipeline.Request) (*message.R
 	r := o.replies(len(o.requests))
 	req.Unfinished = r.unfinished
 	head, sent := r.serve(req.Request)
-	b := &body{Buffer: message.Buffer{Content: sent}, origin: o, reply: r, cut: make(chan struct{})}
+	b := &body{Content: sent, origin: o, reply: r, cut: make(chan struct{})}
 	req.LastTry.Attach(b)
 	return &message.Response{Head: head, Body: b}, nil
 }

@@ -78,7 +78,7 @@ func TestDeadLink_ARequestOutlastsTheProbesOfAListThatItsVendorRenews(t *testing
 
 func TestDeadLink_AProxysUnmarked503GetsNoPatienceOfALimit(t *testing.T) {
 	errorPage := played{
-		Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Failed, Name: "503"}, MayBeErrorPage: true},
+		Kind: Rejected, Sign: site.Sign{Outcome: site.Failed, Name: "503"}, MayBeErrorPage: true,
 	}
 	checkStories(t, map[string]story{
 		"the tries end with maxTries": {

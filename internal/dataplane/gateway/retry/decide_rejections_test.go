@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
@@ -84,7 +83,7 @@ func TestRejections_Random403sPayForAHigherTierOnlyWithTheLastTry(t *testing.T) 
 
 func TestRejections_AnUnexplained403GetsPatienceOnlyIfItLooksLikeALimit(t *testing.T) {
 	busy := reached(unknown).excused(1)
-	query := Request{Inspected: true, Repeat: Always, Page: exits.Page{HasBody: true}}
+	query := Request{Inspected: true, Repeat: Always, HasBody: true}
 	checkStories(t, map[string]story{
 		"a site that works refuses many good URLs": {
 			page, 2, times(3, blocked, busy), "... verdict, retry in 500ms if free, verdict, replay",
@@ -143,7 +142,7 @@ func TestRejections_AForbiddenURLCostsFewTries(t *testing.T) {
 
 func TestRejections_AskForTheEvidenceThatTheRequestIsWorth(t *testing.T) {
 	const noEvidence, spares, needsControl, needsProof = "no evidence", "spares controls", "needs a control", "needs proof"
-	image := Request{Inspected: true, Repeat: Always, Page: exits.Page{Decoration: true}}
+	image := Request{Inspected: true, Repeat: Always, Decoration: true}
 	for name, s := range map[string]story{
 		"a page with tries left":                 {page, 4, []played{limited(time.Hour)}, spares},
 		"its last try":                           {page, 2, []played{blocked, unknown, blocked}, needsControl},

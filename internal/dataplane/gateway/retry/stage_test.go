@@ -242,11 +242,9 @@ func newStage(t testing.TB, fleet *exitstest.Fleet, replies []reply) *retry.Stag
 func newRequest(fleet *exitstest.Fleet, path string, options ...option) *pipeline.Request {
 	req := &pipeline.Request{From: exitstest.Client(), SiteHost: exitstest.Host,
 		Inspected: true, Request: &message.Request{
-			Head: message.Head{Method: http.MethodGet}, Authority: exitstest.Host,
+			Method: http.MethodGet, Authority: exitstest.Host,
 			Path: path, Client: message.NoClient{},
-			Destination: message.Destination{
-				Host: exitstest.Host, Address: exitstest.Address, Inside: message.PlainTunnel,
-			},
+			Host: exitstest.Host, Address: exitstest.Address, Inside: message.PlainTunnel,
 		}}
 	req.From.Wait = time.Minute
 	for _, change := range options {

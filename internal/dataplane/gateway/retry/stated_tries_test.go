@@ -21,7 +21,7 @@ func TestDecide_AStatedMaxTriesBinds(t *testing.T) {
 	var (
 		rejected = limited(0)
 		paused   = judged(blocks.Paused)
-		broken   = played{Event: Event{Kind: BrokenOff, Fault: transport.Fault{Progress: transport.Sent}}}
+		broken   = played{Kind: BrokenOff, Fault: transport.Fault{Progress: transport.Sent}}
 		reset    = fault(transport.Closed, transport.Sent).with(func(e *played) { e.Sign = site.Reset })
 		idle     = fault(transport.Closed, transport.Sent).with(func(e *played) { e.Fault.Reused = true })
 		byChance = reset.with(func(e *played) { e.Ordinary = true })

@@ -14,7 +14,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
@@ -82,7 +81,7 @@ const thrice = "retry (chance), retry (chance), retry (chance), "
 func fourTimes(e played, then ...played) []played { return append([]played{e, e, e, e}, then...) }
 
 func fault(cause transport.Cause, progress transport.Progress) played {
-	return played{Event: Event{Kind: Failed, Fault: transport.Fault{Cause: cause, Progress: progress}}}
+	return played{Kind: Failed, Fault: transport.Fault{Cause: cause, Progress: progress}}
 }
 
 func vendor(m proxyspec.Meaning) played {
@@ -92,15 +91,14 @@ func vendor(m proxyspec.Meaning) played {
 }
 
 func judged(v blocks.Verdict) played {
-	return played{Event: Event{
-		Kind:        Judged,
-		Explanation: exits.Explanation{Diagnosis: blocks.Diagnosis{Ruling: rules.Ruling{Verdict: v}}},
-	}}
+	return played{
+		Kind:    Judged,
+		Verdict: v}
 }
 
 func limited(end time.Duration) played {
 	return played{
-		Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: end > 0}, RetryAfter: end},
+		Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: end > 0}, RetryAfter: end,
 	}
 }
 
@@ -245,16 +243,16 @@ var (
 	page   = Request{Inspected: true, Repeat: Always}
 	order  = Request{Inspected: true}
 	// advert is a resource of another site on a browser's page.
-	advert  = Request{Inspected: true, Repeat: Always, Page: exits.Page{BestEffort: true}}
-	robots  = Request{Inspected: true, Repeat: Always, Page: exits.Page{Path: "/robots.txt"}}
+	advert  = Request{Inspected: true, Repeat: Always, BestEffort: true}
+	robots  = Request{Inspected: true, Repeat: Always, Path: "/robots.txt"}
 	boundBy = func(r Request, b Binding) Request { r.Binding = b; return r }
 
-	opened, normal, blocked = played{Event: Event{Kind: Opened}}, played{Event: Event{Kind: Normal}}, played{
-		Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Refused}},
+	opened, normal, blocked = played{Kind: Opened}, played{Kind: Normal}, played{
+		Kind: Rejected, Sign: site.Sign{Outcome: site.Refused},
 	}
-	noExit  = played{Event: Event{Kind: NoExit, Refusal: failure.NothingFree}}
+	noExit  = played{Kind: NoExit, Refusal: failure.NothingFree}
 	noMoney = played{
-		Event: Event{Kind: NoExit, Refusal: &message.Failure{Code: failure.CodeBudgetExhausted}},
+		Kind: NoExit, Refusal: &message.Failure{Code: failure.CodeBudgetExhausted},
 	}
 	dead, reset, silence = fault(transport.Closed,
 		transport.Dialing), fault(transport.Closed, transport.Sent), fault(transport.TimedOut, transport.Sent)

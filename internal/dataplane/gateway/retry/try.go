@@ -108,7 +108,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	if s.need.TunnelTest {
 		// A tunnel test sends no data of the client. For an inspected site, the TLS handshake must
 		// succeed too.
-		p.Request = &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: r.req.Destination}
+		p.Request = &message.Request{Method: http.MethodConnect, Destination: r.req.Destination}
 		return p
 	}
 	if t.Site().Streams() || s.Binding == Pinned {

@@ -154,7 +154,7 @@ func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to 
 
 	req := &pipeline.Request{
 		Request: &message.Request{
-			Head:  message.Head{Method: http.MethodGet, Fields: fieldsFor(&from.Head, location.Host, k.agent)},
+			Method: http.MethodGet, Fields: fieldsFor(&from.Head, location.Host, k.agent),
 			Style: from.Style, Destination: to, Authority: location.Host,
 			Path: strings.ReplaceAll(location.RequestURI(), " ", "%20"), Client: message.NoClient{},
 		},

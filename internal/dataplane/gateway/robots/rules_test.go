@@ -157,11 +157,11 @@ func FuzzRules(f *testing.F) {
 func TestCache_IsBoundedAndKeepsTheFilesOfAQuietPrincipal(t *testing.T) {
 	c := NewCache(nil)
 	keyFor := func(principal, host string) key {
-		return key{hostKey: hostKey{"ns", host}, authority: host, reader: reader{principal: principal}}
+		return key{hostKey: hostKey{"ns", host}, authority: host, principal: principal}
 	}
-	c.put(keyFor("quiet", "quiet.test"), &file{rules: rules{delay: time.Second}})
+	c.put(keyFor("quiet", "quiet.test"), &file{delay: time.Second})
 	for n := range 100_000 {
-		c.put(keyFor("busy", fmt.Sprint("host", n)), &file{rules: rules{delay: time.Second}})
+		c.put(keyFor("busy", fmt.Sprint("host", n)), &file{delay: time.Second})
 	}
 
 	if c.size > maxCached || len(c.entries) > maxCached/entrySize ||

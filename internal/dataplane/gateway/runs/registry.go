@@ -93,7 +93,7 @@ func (r *Registry) Serve(ctx context.Context, principal, id, path string) (*mess
 
 	f.wake.Send()
 	return &message.Response{
-		Head: message.Head{Status: http.StatusNoContent, Reason: "No Content"},
+		Status: http.StatusNoContent, Reason: "No Content",
 		Body: &message.Buffer{},
 	}, nil
 }
@@ -119,7 +119,7 @@ func (r *Registry) open(ctx context.Context, principal, id string) (*message.Res
 	r.runs[principal][id] = run
 	body := &stream{ctx: ctx, run: run, reportDue: r.reportDue, closed: func() { r.close(principal, id) }}
 	return &message.Response{
-		Head: message.Head{Status: http.StatusOK, Reason: "OK", Length: message.UntilClose},
+		Status: http.StatusOK, Reason: "OK", Length: message.UntilClose,
 		Body: body,
 	}, nil
 }

@@ -24,7 +24,7 @@ var (
 
 func get(path string) *message.Request {
 	return &message.Request{
-		Head: message.Head{Method: "GET"}, Destination: message.Destination{Address: "shop.test:80"},
+		Method: "GET", Address: "shop.test:80",
 		Path: path, Client: message.NoClient{},
 	}
 }
@@ -85,7 +85,7 @@ func TestRun_OnlyWhatCanBeAPageWaitsOrReceives(t *testing.T) {
 	script.Fields = []message.Field{{Name: "Sec-Fetch-Dest", Value: "script"}}
 	run.Begin(script, "shop.test").Respond(page)
 	run.Begin(get("/blocked"), "shop.test").Respond(banned)
-	run.Begin(&message.Request{Head: message.Head{Method: "CONNECT"}},
+	run.Begin(&message.Request{Method: "CONNECT"},
 		"other.test").Respond(gatewayapi.Ending{Result: gatewayapi.Relayed})
 	if s := run.State(); fmt.Sprint(s.Waiting, s.Receiving, s.WaitingFor) != "1 1 [shop.test]" {
 		t.Errorf("the state is %+v", s)

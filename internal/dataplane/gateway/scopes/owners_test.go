@@ -14,8 +14,8 @@ type owners struct {
 
 func (o *owners) request(principal string, key uint64, path string) Request {
 	return Request{
-		Classes: Classes{Path: ClassOf("shop.test", path), Owner: OwnerOf(principal, key)},
-		Exit:    "a", Sent: o.now,
+		Path: ClassOf("shop.test", path), Owner: OwnerOf(principal, key),
+		Exit: "a", Sent: o.now,
 	}
 }
 

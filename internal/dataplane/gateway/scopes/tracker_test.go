@@ -32,7 +32,7 @@ func play(sign site.Sign, script string) (*Tracker, time.Time) {
 			r.RetryAfter = 2 * time.Minute
 		}
 
-		r.Request = Request{Classes: Classes{Path: ClassOf(r.Host, r.URL)}, Exit: "a", Sent: now}
+		r.Request = Request{Path: ClassOf(r.Host, r.URL), Exit: "a", Sent: now}
 		t.Observe(&r, now)
 	}
 	return t, now
@@ -71,7 +71,7 @@ func TestOnlyOneRequestOfAnotherClassTestsAStatedEnd(t *testing.T) {
 	tracker, now := play(tooMany, "ssE")
 	begins := func(path string, after time.Duration) bool {
 		return tracker.BeginTest(&Request{
-			Classes: Classes{Path: ClassOf("shop.test", path)}, Exit: "a", Sent: now.Add(after),
+			Path: ClassOf("shop.test", path), Exit: "a", Sent: now.Add(after),
 		}, ByPath)
 	}
 	if got := fmt.Sprint(begins("/search", 0), begins("/product", 0),
@@ -83,8 +83,8 @@ func TestOnlyOneRequestOfAnotherClassTestsAStatedEnd(t *testing.T) {
 func TestEverNewSegmentsTakeNoMemoryAndDisplaceNoSection(t *testing.T) {
 	tracker, now := play(tooMany, "ssEpp")
 	r := Response{
-		Host:    "shop.test",
-		Request: Request{Classes: Classes{Path: ClassOf("shop.test", "/")}, Exit: "b", Sent: now},
+		Host: "shop.test",
+		Path: ClassOf("shop.test", "/"), Exit: "b", Sent: now,
 	}
 	for n := range uint64(30_000) {
 		r.Path.narrow = n/3 + 1

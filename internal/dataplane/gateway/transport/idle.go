@@ -138,8 +138,8 @@ func (c *idleConnections) takeNewest(key *idleKey) idler {
 		return nil
 	}
 
-	for i := len(list.conns) - 1; i >= 0; i-- {
-		if list.conns[i].key == *key {
+	for i, v := range slices.Backward(list.conns) {
+		if v.key == *key {
 			return c.removeLocked(list, i)
 		}
 	}

@@ -66,18 +66,14 @@ func (t *Transport) download(ctx context.Context, a *Attempt, link *url.URL) sit
 
 func requestFor(link *url.URL) *message.Request {
 	return &message.Request{
-		Head: message.Head{
-			Method: http.MethodGet,
-			Target: "http://" + link.Host + link.RequestURI(),
-			Fields: []message.Field{
-				{Name: "Host", Value: link.Host, Kind: message.Host},
-				{Name: "User-Agent", Value: "egress-gateway", Kind: message.EndToEnd},
-			},
+		Method: http.MethodGet,
+		Target: "http://" + link.Host + link.RequestURI(),
+		Fields: []message.Field{
+			{Name: "Host", Value: link.Host, Kind: message.Host},
+			{Name: "User-Agent", Value: "egress-gateway", Kind: message.EndToEnd},
 		},
-		Destination: message.Destination{
-			Host:    link.Hostname(),
-			Address: net.JoinHostPort(link.Hostname(), cmp.Or(link.Port(), "80")),
-		},
+		Host:      link.Hostname(),
+		Address:   net.JoinHostPort(link.Hostname(), cmp.Or(link.Port(), "80")),
 		Authority: link.Host, Path: link.RequestURI(), Client: message.NoClient{},
 	}
 }

@@ -106,7 +106,7 @@ func (all *sharedConnections) take(key *sharedKey) lookup {
 
 	switch idle := all.idle.get(&key.idleKey).(type) {
 	case *wire.Conn:
-		return lookup{connection: connection{exclusive: idle}}
+		return lookup{exclusive: idle}
 	case *sharedConn:
 		if call := idle.Reserve(); call != nil {
 			return lookup{connection: all.useLocked(key, idle, call)}

@@ -66,8 +66,8 @@ func TestAdvise(t *testing.T) {
 		},
 	} {
 		got := advise(situation{
-			Expectation: quality.Expectation{Connect: 2 * s, Silence: 3 * s, Rate: 1e5},
-			running:     c.running, holdTime: 8 * s, waited: c.running[0].age,
+			Connect: 2 * s, Silence: 3 * s, Rate: 1e5,
+			running: c.running, holdTime: 8 * s, waited: c.running[0].age,
 			mayConnect: true, mayDuplicate: !c.noDuplicate, mayGiveUp: true, overlap: ownership.Prompt,
 		})
 		if got != c.want {
@@ -97,8 +97,8 @@ func TestAdvise_ChecksTheExitOfASilentTryOnce(t *testing.T) {
 		"not without a further try": {try: progress{step: quality.Waiting, inStep: 20 * s}},
 	} {
 		got := advise(situation{
-			Expectation: quality.Expectation{Overdue: c.overdue},
-			running:     []progress{c.try}, checkAfter: c.checkAfter,
+			Overdue: c.overdue,
+			running: []progress{c.try}, checkAfter: c.checkAfter,
 		})
 		if got.action != c.want {
 			t.Errorf("%s: got the action %d, want %d", name, got.action, c.want)
@@ -153,8 +153,8 @@ func TestAdvise_WaitsLongerForARequestThatBelongsToSomebody(t *testing.T) {
 		},
 	} {
 		at := situation{
-			Expectation: quality.Expectation{Connect: 2 * s, Silence: 3 * s, Rate: 1e5, Flaky: c.flaky},
-			running:     []progress{c.try}, holdTime: 8 * s, waited: c.try.age,
+			Connect: 2 * s, Silence: 3 * s, Rate: 1e5, Flaky: c.flaky,
+			running: []progress{c.try}, holdTime: 8 * s, waited: c.try.age,
 			mayConnect: true, mayDuplicate: c.overlap.Allowed(), mayGiveUp: true, overlap: c.overlap,
 		}
 		if c.impatient {

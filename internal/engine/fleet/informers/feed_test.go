@@ -50,7 +50,7 @@ func newFeeding(t *testing.T) *feeding {
 	must(t, err)
 	c, err := client.New(own, client.Options{Scheme: scheme, HTTPClient: httpClient})
 	must(t, err)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "feed-"}}
+	ns := &corev1.Namespace{GenerateName: "feed-"}
 	must(t, c.Create(t.Context(), ns))
 	return &feeding{t: t, ns: ns.Name, client: c, http: httpClient, store: fleet.NewStore(), stop: func() {}}
 }
@@ -135,7 +135,7 @@ func (x *feeding) until(n, what string, done func(*fleet.Proxy) bool) *fleet.Pro
 func (x *feeding) proxy(n, secretName string) *v1alpha1.Proxy {
 	x.t.Helper()
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: n},
+		Namespace: x.ns, Name: n,
 		Spec: v1alpha1.ProxySpec{
 			Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: n + ".test", Port: 3128},
 		},

@@ -34,7 +34,7 @@ type objects[T client.Object] struct {
 }
 
 func newObjects[T client.Object]() *objects[T] {
-	return &objects[T]{held: map[types.NamespacedName]T{}, informer: informer{ready: make(chan struct{})}}
+	return &objects[T]{held: map[types.NamespacedName]T{}, ready: make(chan struct{})}
 }
 
 type informer struct {

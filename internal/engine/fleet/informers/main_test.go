@@ -29,8 +29,8 @@ func must(t *testing.T, err error) {
 
 func running() *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", UID: "u1"},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "cloud"},
+		Namespace: "ns", Name: "a", UID: "u1",
+		Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "cloud"},
 		Status: v1alpha1.ProxyStatus{
 			ProviderID: "x", Port: 3128, Instance: &v1alpha1.InstanceRecord{Attempt: 1},
 			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionProvisioned, Status: metav1.ConditionTrue}},
@@ -40,8 +40,8 @@ func running() *v1alpha1.Proxy {
 
 func secret(password string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "creds", Labels: map[string]string{v1alpha1.LabelProxyAuth: "true"}},
-		Type:       corev1.SecretTypeBasicAuth,
-		Data:       map[string][]byte{"username": []byte("user"), "password": []byte(password)},
+		Name: "creds", Labels: map[string]string{v1alpha1.LabelProxyAuth: "true"},
+		Type: corev1.SecretTypeBasicAuth,
+		Data: map[string][]byte{"username": []byte("user"), "password": []byte(password)},
 	}
 }

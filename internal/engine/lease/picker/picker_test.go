@@ -64,17 +64,14 @@ func TestPicker_AgreesWithAScanAndKeepsItsCounts(t *testing.T) {
 		}
 
 		pick := func(t *rapid.T) {
-			q := Query{Class: Class{
-				Filter: policy.Filter{
-					Namespaces: rapid.SampledFrom([][]string{nil, {"a"}, {"b"}, {"b", "a"}}).Draw(t, "namespaces"),
-				},
+			q := Query{
+				Namespaces: rapid.SampledFrom([][]string{nil, {"a"}, {"b"}, {"b", "a"}}).Draw(t, "namespaces"),
 				Prefer: rapid.SampledFrom([]policy.Prefer{policy.PreferLatency, policy.PreferRotation}).Draw(t,
 					"prefer"),
 				Bars: rapid.SampledFrom([]policy.Bars{
 					nil, {{Tiers: policy.Above(0)}}, {{Tiers: policy.Below(2)}},
 					{{Namespace: "a", Tiers: policy.Above(0)}},
-				}).Draw(t, "bars"),
-			}}
+				}).Draw(t, "bars")}
 
 			var want *item
 			var count [policy.Hindrances]int

@@ -146,7 +146,7 @@ func (c *calls) DomainDefineXMLFlags(text string, _ libvirt.DomainDefineFlags) (
 		return same.Domain, nil
 	}
 
-	dom := &domain{Domain: libvirt.Domain{Name: desc.Name, UUID: key, ID: -1}, state: libvirt.DomainShutoff}
+	dom := &domain{Name: desc.Name, UUID: key, ID: -1, state: libvirt.DomainShutoff}
 	dom.take(text, &desc)
 	c.d.domains[key] = dom
 	return dom.Domain, nil

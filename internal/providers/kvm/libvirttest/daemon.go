@@ -152,7 +152,7 @@ func (d *Daemon) Place(name, metadata string) libvirt.UUID {
 
 	id := libvirt.UUID(uuid.New())
 	d.domains[id] = &domain{
-		Domain:   libvirt.Domain{Name: name, UUID: id, ID: -1},
+		Name: name, UUID: id, ID: -1,
 		metadata: metadata,
 		state:    libvirt.DomainRunning,
 		reason:   1,

@@ -2,6 +2,7 @@ package libvirttest
 
 import (
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
@@ -42,12 +43,7 @@ func (w *Wire) Speak(speak func(net.Conn) (session.API, error)) func(net.Conn) (
 // On returns a matcher for the calls with the given names.
 func On(names ...string) func(string) bool {
 	return func(call string) bool {
-		for _, name := range names {
-			if call == name {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(names, call)
 	}
 }
 

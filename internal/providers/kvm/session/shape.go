@@ -83,8 +83,8 @@ func skip(t reflect.Type, b []byte) (rest []byte, err error) {
 		}
 		return b, nil
 	case reflect.Struct:
-		for i := range t.NumField() {
-			if b, err = skip(t.Field(i).Type, b); err != nil {
+		for field := range t.Fields() {
+			if b, err = skip(field.Type, b); err != nil {
 				return nil, err
 			}
 		}

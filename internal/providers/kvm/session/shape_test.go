@@ -18,8 +18,8 @@ import (
 // calls returns the names of all methods of session.API.
 func calls() (names []string) {
 	api := reflect.TypeFor[session.API]()
-	for i := range api.NumMethod() {
-		names = append(names, api.Method(i).Name)
+	for method := range api.Methods() {
+		names = append(names, method.Name)
 	}
 	return names
 }

@@ -35,8 +35,7 @@ func goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 func goOutput(ctx context.Context, dir string, args ...string) (string, error) {
 	out, err := goCommand(ctx, dir, args...).Output()
 	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			err = fmt.Errorf("%w: %s", err, exit.Stderr)
 		}
 		return "", fmt.Errorf("go %s: %w", strings.Join(args, " "), err)

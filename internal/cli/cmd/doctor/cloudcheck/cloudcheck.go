@@ -129,10 +129,9 @@ func PoolTargets(pools []v1alpha1.ProxyPool, provider string) (targets []Target)
 		for _, p := range placements {
 			base, over := ptr.Deref(template.Placement,
 				v1alpha1.Placement{}), ptr.Deref(p.Placement, v1alpha1.Placement{})
-			t := Target{Port: ptr.Deref(template.Port, 0), Placement: v1alpha1.Placement{
+			t := Target{Port: ptr.Deref(template.Port, 0),
 				Region: cmp.Or(over.Region, base.Region), Zone: cmp.Or(over.Zone, base.Zone),
-				MachineType: cmp.Or(over.MachineType, base.MachineType), Image: cmp.Or(over.Image, base.Image),
-			}}
+				MachineType: cmp.Or(over.MachineType, base.MachineType), Image: cmp.Or(over.Image, base.Image)}
 			if cmp.Or(p.Provider, template.Provider) == provider && !slices.Contains(targets, t) {
 				targets = append(targets, t)
 			}

@@ -124,18 +124,16 @@ func newTrial(o Options) (*trial, error) {
 	}
 
 	login := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:   name + "-auth",
-			Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
-		},
-		Type: corev1.SecretTypeBasicAuth,
+		Name:   name + "-auth",
+		Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
+		Type:   corev1.SecretTypeBasicAuth,
 		Data: map[string][]byte{
 			corev1.BasicAuthUsernameKey: []byte("doctor"),
 			corev1.BasicAuthPasswordKey: []byte(rand.Text()),
 		},
 	}
 
-	proxy := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{}}, Spec: o.Trial.Spec}
+	proxy := &v1alpha1.Proxy{Name: name, Labels: map[string]string{}, Spec: o.Trial.Spec}
 	proxy.Spec.Cordoned = true // No crawler can select it.
 	proxy.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: login.Name}}
 	proxy.Spec.TLS = &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: cert.Name}}

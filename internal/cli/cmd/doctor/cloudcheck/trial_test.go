@@ -152,15 +152,14 @@ func TestSweepSecrets(t *testing.T) {
 		{name: "epx-doctor-running-tls", age: time.Hour, owned: true, kept: true},
 		{name: "own-tls", age: time.Hour, kept: true},
 	} {
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		secret := &corev1.Secret{
 			Namespace: "ns", Name: tc.name, Labels: map[string]string{v1alpha1.LabelLifetime: "15m"},
-			CreationTimestamp: metav1.NewTime(time.Now().Add(-tc.age)),
-		}}
+			CreationTimestamp: metav1.NewTime(time.Now().Add(-tc.age))}
 		if tc.owned {
 			secret.OwnerReferences = []metav1.OwnerReference{{Kind: "Proxy"}}
 		}
 
-		running := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "epx-doctor-running"}}
+		running := &v1alpha1.Proxy{Namespace: "ns", Name: "epx-doctor-running"}
 		c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(secret, running).Build()
 		SweepSecrets(t.Context(), c, "ns")
 		if err := c.Get(t.Context(), kube.ObjectKeyFromObject(secret), secret); (err == nil) != tc.kept {

@@ -210,7 +210,7 @@ func brief(text string) string {
 // rest of the body.
 func classify(s site.Site, path string, head *message.Head, start message.Prefix, rest io.Reader) site.Classification {
 	verdict := s.Classify(path, head, func() []byte { return start.Content })
-	req := &message.Request{Head: message.Head{Method: http.MethodGet}, Path: path}
+	req := &message.Request{Method: http.MethodGet, Path: path}
 	return s.CheckExpected(site.Summary{Classification: verdict}, req, head, func() message.Prefix {
 		more, err := io.ReadAll(io.LimitReader(rest, maxPageBytes))
 		return message.Prefix{

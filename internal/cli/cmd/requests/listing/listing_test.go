@@ -17,8 +17,8 @@ func TestRequests_Text(t *testing.T) {
 		{
 			Time: now.Add(-4 * time.Hour), DurationMillis: 30_000, WaitMillis: 30_000,
 			Principal: "default", Method: "CONNECT", Host: "shop.example",
-			RequestEnding: client.RequestEnding{Result: "failed", Status: 503, Error: "no_proxy"},
-			StopRule:      "Stop/no-exit", ExitRule: "Exit/is-paused",
+			Result: "failed", Status: 503, Error: "no_proxy",
+			StopRule: "Stop/no-exit", ExitRule: "Exit/is-paused",
 		},
 		{
 			Time: now, DurationMillis: 1487, WaitMillis: 1400, Principal: "team", Session: "cart",
@@ -26,9 +26,9 @@ func TestRequests_Text(t *testing.T) {
 			RequestEnding: ok, OmittedTries: 1, ExitRule: "Exit/site-is-paced",
 			Tries: []client.RecentTry{
 				{
-					Proxy:         "default/own-x7k2p",
-					RequestEnding: client.RequestEnding{Result: "banned", Status: 200, Rule: "default/shop\x1b#1"},
-					Verdict:       "refused",
+					Proxy:  "default/own-x7k2p",
+					Result: "banned", Status: 200, Rule: "default/shop\x1b#1",
+					Verdict: "refused",
 				},
 				{Proxy: "default/acme", Exit: "k3j2", Tier: 1, RequestEnding: ok},
 			},
@@ -105,7 +105,7 @@ func TestRequests_ExplainsKindsOfTriesAndEndingsWithoutAStatus(t *testing.T) {
 		Tries: []client.RecentTry{
 			{Proxy: "ns/a", RequestEnding: failed("overtaken")},
 			{Proxy: "ns/b", RequestEnding: failed("http_response_incomplete"), Kind: "second"},
-			{Proxy: "ns/c", RequestEnding: client.RequestEnding{Result: "ok", Status: 206}, Kind: "resumed"},
+			{Proxy: "ns/c", Result: "ok", Status: 206, Kind: "resumed"},
 		},
 	}})
 

@@ -26,7 +26,7 @@ func TestSummary_ExplainsTheCommonestFailure(t *testing.T) {
 		{"tls_certificate_error", "ns/forger", badCertificate},
 	} {
 		r := client.RecentRequest{
-			Host: "shop.example", RequestEnding: client.RequestEnding{Error: c.code},
+			Host: "shop.example", Error: c.code,
 			Tries: []client.RecentTry{{Proxy: c.proxy}},
 		}
 		r.Tries[0].Error = c.code
@@ -40,7 +40,7 @@ func TestSummary_ExplainsTheCommonestFailure(t *testing.T) {
 func TestSummary_CountsBrokenBodiesAsFailed(t *testing.T) {
 	var total Totals
 	total.Add(client.UsageCost{
-		Usage: client.Usage{Connections: 8, Failures: 8, BytesDown: 800, Results: client.UsageResults{Tries: 32}},
+		Connections: 8, Failures: 8, BytesDown: 800, Results: client.UsageResults{Tries: 32},
 	})
 	if got := total.String(); got != "0 pages, 0 blocked, 8 failed; 0 of 32 tries were blocked; "+
 		output.Volume(800)+"B" {
@@ -55,8 +55,8 @@ func TestSummary_NamesTheShareOfProbesAboveATenthOfTheBytes(t *testing.T) {
 		2e6:  "11MB at a cost of 1; health checks took 18% of the bytes",
 		41e6: "50MB at a cost of 1; health checks took 82% of the bytes",
 	} {
-		pages := client.UsageCost{Usage: client.Usage{Connections: 2, BytesDown: 9e6}, Cost: "1"}
-		probes := client.UsageCost{Usage: client.Usage{BytesUp: probeBytes / 4, BytesDown: probeBytes * 3 / 4}}
+		pages := client.UsageCost{Connections: 2, BytesDown: 9e6, Cost: "1"}
+		probes := client.UsageCost{BytesUp: probeBytes / 4, BytesDown: probeBytes * 3 / 4}
 		probes.Key = usage.Probes
 
 		var total Totals

@@ -53,7 +53,7 @@ type Failures struct{ byCode, byStatus requestGroups }
 
 // Add counts o if it has an error code or a suspect status.
 func (f *Failures) Add(o *losses.Outcome) {
-	example := client.RecentRequest{Host: o.Host, RequestEnding: client.RequestEnding{Status: o.Status, Error: o.Error}}
+	example := client.RecentRequest{Host: o.Host, Status: o.Status, Error: o.Error}
 	f.byCode.add(o.Error, &example)
 	if o.Result == gatewayapi.OK {
 		f.byStatus.add(suspectStatus(o.Status, o.Rule), &example)

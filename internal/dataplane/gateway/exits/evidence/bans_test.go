@@ -19,7 +19,7 @@ var (
 
 func requestOf(try *evidence.Subject, path string) blocks.Request {
 	origin := blocks.Origin{
-		Site: try.Scope.Key, Audience: blocks.Audience{Principal: try.Principal, Group: exitA.Group},
+		Site: try.Scope.Key, Principal: try.Principal, Group: exitA.Group,
 		ControlPath: "/control",
 	}
 	return blocks.Request{Exit: exitA, Origin: origin, Sent: start, Path: path, Use: ownership.AsSent}
@@ -42,7 +42,7 @@ func ban(t *testing.T, s *evidence.Store, try *evidence.Subject) *blocks.Check {
 	check := effects.Checks[0]
 	for s.Sites.Of(try).NextStep(check, start).Kind == blocks.Urgent {
 		effects = s.Record(try,
-			blocks.ControlResult{Check: check, Exit: exitA, Summary: site.Summary{Sign: challenge}, Sent: start},
+			blocks.ControlResult{Check: check, Exit: exitA, Sign: challenge, Sent: start},
 			start)
 	}
 
@@ -123,7 +123,7 @@ func TestBans_ReportALiftedBanUntilItIsDelivered(t *testing.T) {
 	now := s.Sites.Of(try).NextStep(check, start).At
 	s.Record(try, blocks.Sending{Exit: exitA}, now)
 	s.Record(try,
-		blocks.ControlResult{Check: check, Exit: exitA, Summary: site.Summary{Grade: site.Served}, Sent: now},
+		blocks.ControlResult{Check: check, Exit: exitA, Grade: site.Served, Sent: now},
 		now)
 
 	s.Bans.Undelivered(reportAt(s, now))

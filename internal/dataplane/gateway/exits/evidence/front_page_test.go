@@ -37,7 +37,7 @@ func (r replica) rejectSession(page, control site.Sign, now time.Time) *blocks.C
 	_, effects := r.RecordRejection(r.try, blocks.Rejection{Request: r.inSession("/page", now), Sign: page}, now)
 	check := effects.Checks[0]
 	r.Record(r.try, blocks.ControlResult{
-		Check: check, Exit: check.Exit, Summary: site.Summary{Sign: control, Grade: site.Served}, Sent: now,
+		Check: check, Exit: check.Exit, Sign: control, Grade: site.Served, Sent: now,
 	}, now)
 	return check
 }
@@ -58,7 +58,7 @@ func TestFrontPage_ItsRefusalBansNothingAfterItHasConfirmedATimeout(t *testing.T
 	for ; tests < 10 && r.Sites.Of(r.try).NextStep(check, now).Kind != blocks.Stop; tests++ {
 		now = now.Add(12 * time.Second)
 		r.Record(r.try,
-			blocks.ControlResult{Check: check, Exit: check.Exit, Summary: site.Summary{Sign: forbidden}, Sent: now},
+			blocks.ControlResult{Check: check, Exit: check.Exit, Sign: forbidden, Sent: now},
 			now)
 		wantBans(t, reportAt(r.Store, now).Bans)
 	}

@@ -35,7 +35,7 @@ func (r replica) refuse(after time.Duration) (isBanned bool) {
 	for _, check := range effects.Checks {
 		for r.Sites.Of(r.try).NextStep(check, now).Kind == blocks.Urgent {
 			r.Record(r.try, blocks.ControlResult{
-				Check: check, Exit: rejection.Exit, Summary: site.Summary{Sign: forbidden}, Sent: now,
+				Check: check, Exit: rejection.Exit, Sign: forbidden, Sent: now,
 			}, now)
 		}
 	}

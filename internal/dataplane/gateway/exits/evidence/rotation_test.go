@@ -12,7 +12,7 @@ import (
 type entry func(quality.Connection) evidence.ControlResult
 
 func reply(sign site.Sign, reused bool) evidence.ControlResult {
-	return evidence.ControlResult{Summary: site.Summary{Sign: sign}, Conclusive: true, Reused: reused}
+	return evidence.ControlResult{Sign: sign, Conclusive: true, Reused: reused}
 }
 
 // always is a fixed address that gets that sign, which is zero for a page.

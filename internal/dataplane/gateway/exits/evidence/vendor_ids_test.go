@@ -46,9 +46,8 @@ func (v *vendor) reject(id *evidence.Subject, r evidence.IDRejection) (evidence.
 }
 
 func rejection(sign site.Sign, earlier ...*blocks.RejectedTry) evidence.IDRejection {
-	return evidence.IDRejection{Rejection: blocks.Rejection{
-		Request: blocks.Request{Exit: blocks.Exit{Rotating: true}, Earlier: earlier}, Sign: sign,
-	}}
+	return evidence.IDRejection{
+		Exit: blocks.Exit{Rotating: true}, Earlier: earlier, Sign: sign}
 }
 
 // escape lets an ID meet the limit, after which a new ID serves the request.

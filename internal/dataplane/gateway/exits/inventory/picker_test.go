@@ -29,13 +29,12 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 		var open []*Proxy
 		names, countries := rapid.IntRange(0, 40), rapid.SampledFrom([]string{"", "de", "fr"})
 		put := func(t *rapid.T, i int) {
-			k.put(&Spec{Proxy: gatewayapi.Proxy{
+			k.put(&Spec{
 				Name: fmt.Sprint(i), ID: fmt.Sprint(i, rapid.Bool().Draw(t, "replaced")),
 				Available:  rapid.IntRange(0, 9).Draw(t, "available") < 9,
 				Attributes: map[string]string{"country": countries.Draw(t, "country")},
 				Tier:       rapid.SampledFrom([]policy.Tier{0, 0, 1, 9}).Draw(t, "tier"),
-				Capped:     rapid.IntRange(0, 9).Draw(t, "capped") == 9,
-			}}, nil)
+				Capped:     rapid.IntRange(0, 9).Draw(t, "capped") == 9}, nil)
 		}
 		for i := range names.Draw(t, "fleet") {
 			put(t, i)

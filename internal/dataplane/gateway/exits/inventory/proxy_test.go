@@ -128,13 +128,13 @@ func TestApply_ClosesTheIdleConnectionsToAProxyThatIsReplaced(t *testing.T) {
 	reusesConnection := func() bool {
 		t.Helper()
 		req := &message.Request{
-			Head:      message.Head{Method: http.MethodGet, Target: "http://shop.test/"},
+			Method: http.MethodGet, Target: "http://shop.test/",
 			Authority: "shop.test", Path: "/", Client: message.NoClient{},
-			Destination: message.Destination{Host: "shop.test", Address: "shop.test:80"},
+			Host: "shop.test", Address: "shop.test:80",
 		}
 
 		attempt := &transport.Attempt{
-			Route:          transport.Route{ProxyID: "old", Proxy: &upstream, User: keepingUser{}},
+			ProxyID: "old", Proxy: &upstream, User: keepingUser{},
 			ConnectTimeout: time.Minute, Reuse: true,
 		}
 		resp, fault := r.transport.RoundTrip(t.Context(), req, attempt)

@@ -33,7 +33,7 @@ func newHeldFleet(size int) *heldFleet {
 }
 
 func (f *heldFleet) put(name string) {
-	f.picker.put(&Spec{Proxy: gatewayapi.Proxy{Name: name, ID: name, Available: true}}, nil)
+	f.picker.put(&Spec{Name: name, ID: name, Available: true}, nil)
 }
 
 func (f *heldFleet) isHeld(p *Proxy) (time.Time, bool) {

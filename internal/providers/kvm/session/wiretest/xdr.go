@@ -38,8 +38,8 @@ func encode(b []byte, v reflect.Value) []byte {
 		}
 		return b
 	case reflect.Struct:
-		for i := range v.NumField() {
-			b = encode(b, v.Field(i))
+		for _, field := range v.Fields() {
+			b = encode(b, field)
 		}
 		return b
 	default:
@@ -100,8 +100,8 @@ func decode(b []byte, v reflect.Value) ([]byte, error) {
 		}
 		return b, nil
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if b, err = decode(b, v.Field(i)); err != nil {
+		for _, field := range v.Fields() {
+			if b, err = decode(b, field); err != nil {
 				return nil, err
 			}
 		}

@@ -28,53 +28,53 @@ func TestEachConclusionNeedsItsEvidence(t *testing.T) {
 		"down with the sign of a ban": {gatewayapi.Down, Grounds{Sign: unavailable}, Unsure},
 		"exits get errors":            {gatewayapi.Failing, Grounds{Sign: badGateway}, Certain},
 		"exits time out":              {gatewayapi.Failing, Grounds{Sign: site.Timeout}, Unsure},
-		"a rejected exit is back":     {gatewayapi.Recovered, Grounds{Counts: Counts{Comebacks: 1}}, Certain},
+		"a rejected exit is back":     {gatewayapi.Recovered, Grounds{Comebacks: 1}, Certain},
 		"another exit works":          {gatewayapi.Recovered, Grounds{}, Unsure},
 
 		"a stated end":        {gatewayapi.Limits, Grounds{Sign: statedEnd}, Certain},
 		"a 429 has not ended": {gatewayapi.Limits, Grounds{Sign: tooMany}, Unsure},
 		"a rate helps": {
-			gatewayapi.Limits, Grounds{Sign: tooMany, RateHelps: true, Counts: Counts{Limits: 2}}, Certain,
+			gatewayapi.Limits, Grounds{Sign: tooMany, RateHelps: true, Limits: 2}, Certain,
 		},
-		"a rate does not help": {gatewayapi.Limits, Grounds{Sign: tooMany, Counts: Counts{Limits: 2}}, Unsure},
+		"a rate does not help": {gatewayapi.Limits, Grounds{Sign: tooMany, Limits: 2}, Unsure},
 		"two signs of a limit": {
 			gatewayapi.Limits,
-			Grounds{Sign: tooMany, HasOtherLimit: true, RateHelps: true, Counts: Counts{Limits: 2}}, Unsure,
+			Grounds{Sign: tooMany, HasOtherLimit: true, RateHelps: true, Limits: 2}, Unsure,
 		},
 		"only a login is hit": {
 			gatewayapi.Limits,
-			Grounds{OnLogin: true, Counts: Counts{ControlsPassed: 4, URLsWorked: 3}}, Certain,
+			Grounds{OnLogin: true, ControlsPassed: 4, URLsWorked: 3}, Certain,
 		},
 		"a control is hit too": {
 			gatewayapi.Limits,
-			Grounds{OnLogin: true, Counts: Counts{ControlsPassed: 4, URLsWorked: 3, ControlsRejected: 1}},
+			Grounds{OnLogin: true, ControlsPassed: 4, URLsWorked: 3, ControlsRejected: 1},
 			Unsure,
 		},
 		"one control has luck": {
-			gatewayapi.Limits, Grounds{OnLogin: true, Counts: Counts{ControlsPassed: 1, URLsWorked: 3}}, Unsure,
+			gatewayapi.Limits, Grounds{OnLogin: true, ControlsPassed: 1, URLsWorked: 3}, Unsure,
 		},
 		"an outage beside chance": {
-			gatewayapi.Recovered, Grounds{Counts: Counts{Comebacks: 1, ControlsPassed: 3}}, Unsure,
+			gatewayapi.Recovered, Grounds{Comebacks: 1, ControlsPassed: 3}, Unsure,
 		},
-		"a ban": {gatewayapi.Bans, Grounds{Sign: refusal, Counts: Counts{Bans: 1}}, Certain},
+		"a ban": {gatewayapi.Bans, Grounds{Sign: refusal, Bans: 1}, Certain},
 		"a ban beside a limit": {
-			gatewayapi.Bans, Grounds{Sign: refusal, MeansLimit: true, Counts: Counts{Bans: 1}}, Unsure,
+			gatewayapi.Bans, Grounds{Sign: refusal, MeansLimit: true, Bans: 1}, Unsure,
 		},
 		"exits only rest":     {gatewayapi.Bans, Grounds{Sign: refusal}, Unsure},
-		"rests beside chance": {gatewayapi.Bans, Grounds{Sign: refusal, Counts: Counts{URLsWorked: 1}}, Unsaid},
+		"rests beside chance": {gatewayapi.Bans, Grounds{Sign: refusal, URLsWorked: 1}, Unsaid},
 		"one exit times out": {
-			gatewayapi.Firewalls, Grounds{Sign: site.Timeout, Counts: Counts{SoundBans: 1}}, Unsure,
+			gatewayapi.Firewalls, Grounds{Sign: site.Timeout, SoundBans: 1}, Unsure,
 		},
 		"three exits time out": {
-			gatewayapi.Firewalls, Grounds{Sign: site.Timeout, Counts: Counts{SoundBans: 3}}, Certain,
+			gatewayapi.Firewalls, Grounds{Sign: site.Timeout, SoundBans: 3}, Certain,
 		},
 		"two exits are refused": {
-			gatewayapi.Firewalls, Grounds{Sign: site.NoConnection, Counts: Counts{SoundBans: 2}}, Certain,
+			gatewayapi.Firewalls, Grounds{Sign: site.NoConnection, SoundBans: 2}, Certain,
 		},
 
-		"no retry has helped": {gatewayapi.Forbids, Grounds{Sign: refusal, Counts: Counts{GaveUp: 1}}, Certain},
+		"no retry has helped": {gatewayapi.Forbids, Grounds{Sign: refusal, GaveUp: 1}, Certain},
 		"a retry has helped": {
-			gatewayapi.Forbids, Grounds{Sign: refusal, Counts: Counts{GaveUp: 1, URLsWorked: 1}}, Unsure,
+			gatewayapi.Forbids, Grounds{Sign: refusal, GaveUp: 1, URLsWorked: 1}, Unsure,
 		},
 		"errors among pages":         {gatewayapi.Errs, Grounds{Sign: badGateway}, Certain},
 		"errors of an outage":        {gatewayapi.Errs, Grounds{Sign: badGateway, HadOutage: true}, Unsure},
@@ -87,10 +87,10 @@ func TestEachConclusionNeedsItsEvidence(t *testing.T) {
 			gatewayapi.Down, Grounds{Sign: badGateway, MeansLimit: true}, Unsure,
 		},
 		"broken URLs have paused the only exit": {
-			gatewayapi.Recovered, Grounds{Counts: Counts{Comebacks: 1, GaveUp: 1}}, Unsure,
+			gatewayapi.Recovered, Grounds{Comebacks: 1, GaveUp: 1}, Unsure,
 		},
 		"an outage beside a limit with another sign": {
-			gatewayapi.Recovered, Grounds{HasOtherLimit: true, Counts: Counts{Comebacks: 1}}, Unsure,
+			gatewayapi.Recovered, Grounds{HasOtherLimit: true, Comebacks: 1}, Unsure,
 		},
 
 		"a Site's rule calls it a limit":       {gatewayapi.Limits, Grounds{Sign: usersRule}, Certain},
@@ -99,47 +99,47 @@ func TestEachConclusionNeedsItsEvidence(t *testing.T) {
 			gatewayapi.Limits, Grounds{Sign: unavailable, RateHelps: true}, Unsure,
 		},
 		"no URL of the login has worked later": {
-			gatewayapi.Limits, Grounds{OnLogin: true, Counts: Counts{ControlsPassed: 4}}, Unsure,
+			gatewayapi.Limits, Grounds{OnLogin: true, ControlsPassed: 4}, Unsure,
 		},
 		"some URLs of the login never work": {
 			gatewayapi.Limits,
-			Grounds{OnLogin: true, Counts: Counts{ControlsPassed: 4, URLsWorked: 3, GaveUp: 1}}, Unsure,
+			Grounds{OnLogin: true, ControlsPassed: 4, URLsWorked: 3, GaveUp: 1}, Unsure,
 		},
 		"the exits have that limit too": {
 			gatewayapi.Limits,
-			Grounds{OnLogin: true, MeansLimit: true, Counts: Counts{ControlsPassed: 4, URLsWorked: 3}}, Unsure,
+			Grounds{OnLogin: true, MeansLimit: true, ControlsPassed: 4, URLsWorked: 3}, Unsure,
 		},
 
 		"a banned exit's URL works elsewhere": {
-			gatewayapi.Bans, Grounds{Sign: refusal, Counts: Counts{Bans: 1, URLsWorked: 1}}, Certain,
+			gatewayapi.Bans, Grounds{Sign: refusal, Bans: 1, URLsWorked: 1}, Certain,
 		},
 		"a challenged exit's URL works elsewhere": {
-			gatewayapi.Bans, Grounds{Sign: challenge, Counts: Counts{URLsWorked: 1}}, Certain,
+			gatewayapi.Bans, Grounds{Sign: challenge, URLsWorked: 1}, Certain,
 		},
 		"one proxy has broken": {
-			gatewayapi.Firewalls, Grounds{Sign: site.NoConnection, Counts: Counts{SoundBans: 1}}, Unsure,
+			gatewayapi.Firewalls, Grounds{Sign: site.NoConnection, SoundBans: 1}, Unsure,
 		},
 		"a site that flaps refuses connections": {
 			gatewayapi.Firewalls,
-			Grounds{Sign: site.NoConnection, HasEnded: true, Counts: Counts{SoundBans: 2}}, Unsure,
+			Grounds{Sign: site.NoConnection, HasEnded: true, SoundBans: 2}, Unsure,
 		},
 		"a site that flaps times out": {
 			gatewayapi.Firewalls,
-			Grounds{Sign: site.Timeout, HasEnded: true, Counts: Counts{SoundBans: 3}}, Unsure,
+			Grounds{Sign: site.Timeout, HasEnded: true, SoundBans: 3}, Unsure,
 		},
 
 		"a refused URL still has tries left": {gatewayapi.Forbids, Grounds{Sign: refusal}, Unsure},
 		"a URL is given back beside a limit": {
-			gatewayapi.Forbids, Grounds{Sign: refusal, HasEnded: true, Counts: Counts{GaveUp: 1}}, Unsure,
+			gatewayapi.Forbids, Grounds{Sign: refusal, HasEnded: true, GaveUp: 1}, Unsure,
 		},
 		"some URLs always get 503": {
-			gatewayapi.Errs, Grounds{Sign: unavailable, Counts: Counts{GaveUp: 1}}, Certain,
+			gatewayapi.Errs, Grounds{Sign: unavailable, GaveUp: 1}, Certain,
 		},
 		"other URLs have got past their 503": {
-			gatewayapi.Errs, Grounds{Sign: unavailable, Counts: Counts{GaveUp: 1, URLsWorked: 1}}, Unsure,
+			gatewayapi.Errs, Grounds{Sign: unavailable, GaveUp: 1, URLsWorked: 1}, Unsure,
 		},
 		"503 has also paused exits for a while": {
-			gatewayapi.Errs, Grounds{Sign: unavailable, HasEnded: true, Counts: Counts{GaveUp: 1}}, Unsure,
+			gatewayapi.Errs, Grounds{Sign: unavailable, HasEnded: true, GaveUp: 1}, Unsure,
 		},
 	} {
 		if got := ConfidenceOf(c.conclusion, c.grounds); got != c.want {
