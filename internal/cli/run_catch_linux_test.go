@@ -295,7 +295,8 @@ func TestRun_OnASharedGatewayOnlyTheAPIIsReachedDirectly(t *testing.T) {
 		"a site below the API's name": {script: teammate + `epx run --allow-direct -- curl -q -sS http://site.test/`, output: "proxied"},
 		"a caught connection":         {script: teammate + `epx run -- program get http://site.test/`, output: "proxied"},
 		"a helper on this host": {
-			script: teammate + `epx run -- curl -q -sS http://localhost:8050/ http://127.0.0.1:8050/`, output: "helper helper",
+			script: teammate + `EGRESS_API=http://` + publicsite.Address + `:8090 epx run -- curl -q -sS http://localhost:8050/ http://127.0.0.1:8050/`,
+			output: "helper helper",
 		},
 		"curl calls the API":       {script: teammate + callAPI, output: "200"},
 		"the same over plain HTTP": {script: plain + callAPI, output: "200"},
