@@ -3,6 +3,8 @@ package compat
 import (
 	"context"
 	"crypto/x509"
+	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -134,6 +136,22 @@ func TestSummary_WriteSample(t *testing.T) {
 func TestSummary_OfEveryReleaseIsRecognized(t *testing.T) {
 	eachRelease(t, "summary.json", func(t *testing.T, r release) {
 		must(t, summary.CheckFile(r.copyOf(t, "summary.json")))
+	})
+}
+
+// epx get runs prints a job's stored summaries after it has decoded them.
+func TestSummary_OfEveryReleaseOpensWhole(t *testing.T) {
+	eachRelease(t, "summary.json", func(t *testing.T, r release) {
+		encoded, err := json.Marshal(decode[summary.Document](t, r.file("summary.json")))
+		var got object
+		must(t, errors.Join(err, json.Unmarshal(encoded, &got)))
+
+		fields := fieldsOf("", got)
+		for _, field := range fieldsOf("", decode[object](t, r.file("summary.json"))) {
+			if !slices.Contains(fields, field) {
+				t.Errorf("the field %s is lost", field)
+			}
+		}
 	})
 }
 
