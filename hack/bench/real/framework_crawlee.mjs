@@ -18,7 +18,6 @@ const alone = () => ({
 const behindGateway = () => ({
   proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.EGRESS_GATEWAY] }),
   navigationTimeoutSecs: 180,
-  maxRequestRetries: 20,
   preNavigationHooks: [withoutHTTP2],
 });
 

@@ -198,6 +198,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 	c.setDeadline(handshakeTimeouts * c.server.cfg.HeaderTimeout)
 	in := c.inspected
 	began := c.server.cfg.Clock.Now()
+	var held time.Duration
 	secure, err := wire.Accept(c.Conn, func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		name := in.to.Host
 		if hello.ServerName != "" {
@@ -225,6 +226,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 			to.Mirror = in.Mirror(wire.ClientHello(c.Buffered()))
 		}
 
+		held = c.holdReply(hello)
 		return &tls.Config{
 			Certificates: []tls.Certificate{*certificate}, NextProtos: protocols, MinVersion: tls.VersionTLS12,
 			SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
@@ -232,7 +234,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 	})
 	if err == nil {
 		c.Conn = secure
-		in.handshake = c.server.cfg.Clock.Since(began)
+		in.handshake = c.server.cfg.Clock.Since(began) - held
 	}
 	return err
 }
