@@ -26,9 +26,7 @@ type Outcome struct {
 	// RedirectsTo is the URL to which the response was a redirect, or empty. It lacks a query that
 	// names the request's own path, as that of a login does.
 	RedirectsTo string `json:"redirectsTo,omitzero"`
-	// HasRange says that the request has asked for a range.
-	HasRange bool `json:"hasRange,omitzero"`
-	// Range is as in Loss. Older gateways send only HasRange.
+	// Range is as in Loss.
 	Range string `json:"range,omitzero"`
 	// Sent is the size in bytes of the body of an upload, and 0 for other requests.
 	Sent int64 `json:"sent,omitzero"`
@@ -163,7 +161,7 @@ func (o *Outcome) showsServingHost() bool {
 // countedStatus returns the status as which the response counts. A client that resumes a whole file
 // gets 416, which confirms its copy as a 304 does. Some sites block other requests with that status.
 func (o *Outcome) countedStatus() int {
-	if o.HasRange && o.Status == http.StatusRequestedRangeNotSatisfiable {
+	if o.Range != "" && o.Status == http.StatusRequestedRangeNotSatisfiable {
 		return http.StatusNotModified
 	}
 	return o.Status

@@ -11,7 +11,7 @@ func TestLedger_EachRangeOfAFileCanBeLost(t *testing.T) {
 	broken := gatewayapi.Ending{Result: gatewayapi.OK, Status: 500}
 	request := func(byteRange string, e gatewayapi.Ending, received int64) Outcome {
 		o := get("https://shop.test/video", e)
-		o.Range, o.HasRange, o.Received = byteRange, byteRange != "", received
+		o.Range, o.Received = byteRange, received
 		return o
 	}
 	fails := func(byteRange string) Outcome { return request(byteRange, broken, 20) }

@@ -46,9 +46,7 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 		URL:    losses.URLOf(m),
 		Host:   strings.Clone(host),
 		Role:   losses.RoleOf(m),
-
-		HasRange: m.Find("Range") != nil,
-		Range:    losses.RangeOf(m),
+		Range:  losses.RangeOf(m),
 	}}
 	switch body := m.Body.(type) {
 	case nil:
