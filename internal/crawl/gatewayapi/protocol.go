@@ -9,16 +9,13 @@ import (
 // Protocol is the protocol number of this build. Raise it, and add a line here, whenever one side
 // may need to know that the other side has a change.
 //
-//   - 0: a gateway that states no number, and ignores a price per request. It may also ignore a
-//     principal's hosts and Budgets.
-//   - 1: release 0.10.0, which states no number either. ParseCaller recognizes its gateways.
-//   - 2: both sides state their numbers, and a gateway no longer lists its features.
+//   - 2: release 0.11.0, the first in which both sides state their numbers.
 const Protocol = 2
 
 // LowestGateway is the lowest protocol number of a gateway that the operator serves. Raise it only
 // if an older gateway would break a rule of access or money, because the gateways that it excludes
 // lose their operator in the middle of a rolling upgrade.
-const LowestGateway = 1
+const LowestGateway = 2
 
 // LowestOperator is the lowest protocol number of an operator with which the gateway works. Raising
 // it does not disturb a rolling upgrade, because the old gateways serve until the new ones are ready.
@@ -41,10 +38,6 @@ type Caller struct {
 }
 
 // Query returns the query, with its question mark, for a gateway of this build with the given ID.
-//
-// The ID's parameter is not called id, so that an operator with a number below 2 rejects the request
-// as invalid. That operator would otherwise send a snapshot for each attempt to connect, and would
-// make bans and drains wait for a gateway that never applies them.
 func Query(id string) string {
 	return "?" + url.Values{
 		"gateway":        {id},
@@ -55,21 +48,13 @@ func Query(id string) string {
 
 // ParseCaller reads the query of a gateway's request. Its error quotes no value.
 func ParseCaller(query url.Values) (Caller, error) {
-	c := Caller{ID: query.Get("id")}
-	switch {
-	case query.Has("protocol"):
-		protocol, errProtocol := strconv.ParseUint(query.Get("protocol"), 10, 16)
-		lowest, errLowest := strconv.ParseUint(query.Get("lowestOperator"), 10, 16)
-		if errProtocol != nil || errLowest != nil {
-			return Caller{}, errors.New("protocol and lowestOperator must be numbers from 0 to 65535")
-		}
-		c = Caller{ID: query.Get("gateway"), Protocol: int(protocol), LowestOperator: int(lowest)}
-	case query.Has("perRequest"):
-		// Gateways without a number list their features. This is the last feature that was added to
-		// that list, so a gateway that has it has all the others.
-		c.Protocol = 1
+	protocol, errProtocol := strconv.ParseUint(query.Get("protocol"), 10, 16)
+	lowest, errLowest := strconv.ParseUint(query.Get("lowestOperator"), 10, 16)
+	if errProtocol != nil || errLowest != nil {
+		return Caller{}, errors.New("protocol and lowestOperator must be numbers from 0 to 65535")
 	}
 
+	c := Caller{ID: query.Get("gateway"), Protocol: int(protocol), LowestOperator: int(lowest)}
 	if !ValidSession(c.ID) {
 		return Caller{}, errors.New("the gateway's ID must be 1 to 64 URL-safe characters")
 	}

@@ -79,12 +79,6 @@ func TestReadiness_WaitsForAnOperatorWithAUsableProtocolNumber(t *testing.T) {
 		operator http.HandlerFunc
 		want     string
 	}{
-		"release 0.10.0": {func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Has("id") {
-				t.Error("the operator would serve this request, and then wait for the gateway")
-			}
-			failingWith(http.StatusBadRequest, "invalid_request", "id must be 1 to 64 URL-safe characters")(w, r)
-		}, oldOperator},
 		"a snapshot without a number":  {operatorWith(""), oldOperator},
 		"a snapshot with a low number": {operatorWith(strconv.Itoa(gatewayapi.LowestOperator - 1)), oldOperator},
 		"a refusal by the operator": {

@@ -73,7 +73,7 @@ func TestGateway_IsNotReadyWithoutTheOperatorsToken(t *testing.T) {
 	r.want("before a snapshot", g.via("shop.test", ""), "503 not_ready")
 
 	for token, path := range map[string]string{
-		apiToken: "/v1/gateway/watch?id=x", gatewayToken: "/v1/proxies",
+		apiToken: "/v1/gateway/watch", gatewayToken: "/v1/proxies",
 		r.access.Password.Reveal(): "/v1/access",
 	} {
 		req, _ := http.NewRequest(http.MethodGet, "http://"+r.api+path, nil)

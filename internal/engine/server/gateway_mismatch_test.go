@@ -15,11 +15,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// unnumberedQuery is the query that a gateway of release 0.10.0 sends.
-const unnumberedQuery = "?hosts=true&id=g&perRequest=true&siteField=expect&siteField=hostsWithHeader" +
-	"&siteField=insecureSkipVerify&siteField=learning&siteField=mirror&siteField=refuse" +
-	"&siteField=repeatablePosts&siteField=robots&siteField=streaming"
-
 // callWithQuery calls a route of the gateways, such as "GET /v1/gateway/watch", with an empty message.
 func (f *fixture) callWithQuery(t *testing.T, route, query string) *http.Response {
 	t.Helper()
@@ -45,7 +40,6 @@ func TestProtocol_GatewaysFromTheLowestNumberOnAreServed(t *testing.T) {
 	f := newFixture(t, withGateways)
 	f.put("a", func(p *fleet.Proxy) { p.Price.PerRequest = money.Unit })
 	for name, query := range map[string]string{
-		"release 0.10.0":  unnumberedQuery,
 		"this build":      gatewayapi.Query("g"),
 		"a newer gateway": fmt.Sprintf("?gateway=g&protocol=%d&lowestOperator=%d", gatewayapi.Protocol+1, gatewayapi.Protocol),
 	} {
@@ -65,15 +59,16 @@ func TestProtocol_GatewaysFromTheLowestNumberOnAreServed(t *testing.T) {
 			t.Errorf("%s: a report gets %s", name, refusalOf(resp))
 		}
 	}
-	f.wantGateways(t, "after three reports with one ID", &client.GatewayStatus{Connected: 1})
+	f.wantGateways(t, "after two reports with one ID", &client.GatewayStatus{Connected: 1})
 }
 
 func TestProtocol_AMismatchIsRefusedOnEveryRoute(t *testing.T) {
-	const oldGateway = "the gateway has protocol number 0, but the operator needs at least 1; upgrade the gateway"
 	for name, c := range map[string]struct{ query, want string }{
-		"a gateway that ignores hosts":               {"?id=g", oldGateway},
-		"a gateway that ignores a price per request": {"?hosts=true&id=g&siteField=mirror", oldGateway},
-		"a stated number that is too low":            {"?gateway=g&protocol=0&lowestOperator=0&perRequest=true", oldGateway},
+		"a gateway whose number is too low": {
+			"?gateway=g&protocol=1&lowestOperator=1",
+			fmt.Sprintf("the gateway has protocol number 1, but the operator needs at least %d; upgrade the gateway",
+				gatewayapi.LowestGateway),
+		},
 		"a gateway that needs a newer operator": {
 			"?gateway=g&protocol=900&lowestOperator=800",
 			fmt.Sprintf("the operator has protocol number %d, but the gateway needs at least 800; upgrade the operator",
@@ -114,7 +109,7 @@ func TestProtocol_AMalformedQueryIsInvalid(t *testing.T) {
 		"?gateway=g&protocol=65536&lowestOperator=2": "must be numbers",
 		"?gateway=g&protocol=2":                      "must be numbers",
 		gatewayapi.Query("a/b"):                      "ID must be",
-		"?perRequest=true":                           "ID must be",
+		"?gateway=g":                                 "must be numbers",
 	} {
 		got := refusalOf(f.callWithQuery(t, "GET "+gatewayapi.WatchPath, query))
 		if !strings.HasPrefix(got, "400 invalid_request") || !strings.Contains(got, want) {

@@ -24,9 +24,8 @@ var errOldOperator = &mismatchError{fmt.Sprintf(
 // Otherwise it may read the body.
 func checkResponse(resp *http.Response) error {
 	protocol, _ := strconv.Atoi(resp.Header.Get(gatewayapi.ProtocolHeader)) // 0 if there is no number
-	isUsable := protocol >= gatewayapi.LowestOperator
 	switch {
-	case resp.StatusCode == http.StatusOK && isUsable:
+	case resp.StatusCode == http.StatusOK && protocol >= gatewayapi.LowestOperator:
 		return nil
 	case resp.StatusCode == http.StatusOK:
 		return errOldOperator
@@ -39,11 +38,8 @@ func checkResponse(resp *http.Response) error {
 		Message string `json:"message"`
 	}
 	_ = json.UnmarshalRead(io.LimitReader(resp.Body, 1024), &problem)
-	switch {
-	case problem.Code == gatewayapi.CodeMismatch:
+	if problem.Code == gatewayapi.CodeMismatch {
 		return &mismatchError{problem.Message}
-	case problem.Code == "invalid_request" && !isUsable: // see gatewayapi.Query
-		return errOldOperator
 	}
 	return fmt.Errorf("the operator responded with status %d: %s", resp.StatusCode, problem.Message)
 }
