@@ -4,10 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -175,7 +173,6 @@ type wireProxy struct {
 	Namespace           string            `json:"namespace"`
 	Name                string            `json:"name"`
 	URL                 string            `json:"url"`
-	Scheme              string            `json:"scheme"`
 	IP                  string            `json:"ip"`
 	Port                int               `json:"port"`
 	Provider            string            `json:"provider"`
@@ -236,9 +233,6 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Group:         w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
 	}
 
-	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // The lists of an operator of 0.10.0 omit SOCKS5 URLs.
-		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))
-	}
 	if w.LatencyMillis != nil {
 		// Zero stands for an unknown latency.
 		p.Latency = max(time.Duration(*w.LatencyMillis)*time.Millisecond, time.Microsecond)

@@ -137,8 +137,7 @@ type RecentTry struct {
 	// asked for the rest of a body. It is empty for an ordinary try. Later releases may add values.
 	Kind string `json:"kind,omitempty"`
 	// Class says whose result the try was, as far as the gateway knew then: not_sent, exit, url, or open
-	// if the exit, the URL or chance may be the cause. Later releases may add values. A gateway of release
-	// 0.10.0 sends neither this field nor those below.
+	// if the exit, the URL or chance may be the cause. Later releases may add values.
 	Class string `json:"class,omitempty"`
 	// Time is when the try began, on the server's clock.
 	Time time.Time `json:"time,omitzero"`

@@ -21,7 +21,7 @@ import (
 
 const (
 	apiHost = "egress-proxies-discovery." + system + ".svc"
-	// ownTokens are values whose output has been stable since 0.10.0.
+	// ownTokens are values with which the chart generates no Secret.
 	ownTokens = "discovery.token.existingSecret=a,gateway.enabled=true,gateway.token.existingSecret=b"
 )
 
@@ -68,7 +68,7 @@ func checkGatewayAPI(t *testing.T, c client.Client, o objects) {
 
 func TestGatewayAPI_UsesTLSWithTheChart(t *testing.T) {
 	c := newClient(t, config)
-	release(t, c, "--set", ownTokens) // As with 0.10.0, the gateway uses HTTP and there is no certificate.
+	release(t, c, "--set", ownTokens) // The gateway uses HTTP and there is no certificate.
 	mustHelm(t, "upgrade", name, operatorChart, "--set", "gateway.enabled=true")
 	checkGatewayAPI(t, c, decode(t, mustHelm(t, "get", "manifest", name)))
 }

@@ -187,7 +187,7 @@ type RecentTry struct {
 	// Kind says why the try was started, if it is a parallel or a resumed try. It is empty for an
 	// ordinary try.
 	Kind TryKind `json:"kind,omitzero"`
-	// Class is empty if the gateway is of release 0.10.0, which also lacks the fields below.
+	// Class says whose result the try was, as far as the gateway knew then.
 	Class TryClass `json:"class,omitzero"`
 	// Began is how long after the request's arrival the try began.
 	Began Millis `json:"began,omitzero"`

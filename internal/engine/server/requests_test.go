@@ -176,14 +176,13 @@ func TestRequests_ATryHasItsTimeOnTheServersClock(t *testing.T) {
 	retried.Took = 5000
 	retried.Tries = []gatewayapi.RecentTry{
 		{Ending: retried.Ending, Class: gatewayapi.Open, Began: 1000, Took: 200, Waited: 900, RetryAfter: 3000},
-		{Ending: retried.Ending}, // as from an older gateway
 	}
 	f.scriptedGateway(t, "a", having(retried))
 
 	got := f.wantPaths(t, testToken, "", "/a").Requests[0]
 	try := got.Tries[0]
 	times := []int64{got.Time.Sub(try.Time).Milliseconds(), try.DurationMillis, try.WaitMillis, try.RetryAfterMillis}
-	if !slices.Equal(times, []int64{4000, 200, 900, 3000}) || try.Class != "open" || !got.Tries[1].Time.IsZero() {
+	if !slices.Equal(times, []int64{4000, 200, 900, 3000}) || try.Class != "open" {
 		t.Errorf("the request ended at %v, and has the tries %+v", got.Time, got.Tries)
 	}
 }

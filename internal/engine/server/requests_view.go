@@ -109,7 +109,7 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 }
 
 func viewOfTry(t *gatewayapi.RecentTry, arrived time.Time) tryView {
-	v := tryView{
+	return tryView{
 		Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes),
 		Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
 		endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
@@ -117,11 +117,8 @@ func viewOfTry(t *gatewayapi.RecentTry, arrived time.Time) tryView {
 		NextRules: clipped(t.NextRules, gatewayapi.MaxNextRules*maxWordBytes),
 		Class:     clipped(string(t.Class), maxWordBytes), DurationMillis: max(int64(t.Took), 0),
 		WaitMillis: max(int64(t.Waited), 0), RetryAfterMillis: max(int64(t.RetryAfter), 0),
+		Time: timestamp(arrived.Add(max(t.Began.Duration(), 0))),
 	}
-	if t.Class != "" { // an older gateway sends no times
-		v.Time = timestamp(arrived.Add(max(t.Began.Duration(), 0)))
-	}
-	return v
 }
 
 func viewOfEnding(e gatewayapi.Ending) endingView {

@@ -226,7 +226,7 @@ func (o *Options) summarizeShared(
 			sites = append(sites, diagnosis.Describe(&found, o.Installation.Shorten))
 		}
 	}
-	learned, _ := g.API.Memory(ctx, d.StartedAt) // The gateway may be of an earlier release.
+	learned, _ := g.API.Memory(ctx, d.StartedAt) // The rest of the summary does not depend on this.
 	d.Learned = slices.DeleteFunc(learned, func(s client.RememberedSite) bool { return !f.HasHost(s.Target) })
 	summarizeSites(notes, sites, d, f.w.losses.Report().List, installation)
 }
