@@ -43,18 +43,18 @@ jobs:
     # GitHub guarantees only 14 GB of free disk space, which the build caches can exceed.
     - run: find /unused/android -mindepth 1 -delete
     - run: echo /usr/share/miniconda/condabin >>"$GITHUB_PATH"
-    - uses: actions/checkout@v5
+    - uses: actions/checkout@v7
       with:
         fetch-depth: 0
         persist-credentials: false
     # The steps run as root. Git rejects another user's repository, and Firefox another user's home.
     - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         go-version: 1.27.x
         check-latest: true
         cache-dependency-path: '**/go.sum'
-    - uses: actions/setup-node@v6
+    - uses: actions/setup-node@v7
       with:
         node-version: 26
     - run: CI_FULL=1 .ci/run ${{ matrix.targets }}

@@ -18,11 +18,11 @@ jobs:
     steps:
     # Registries do not accept capital letters in a name.
     - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV"
-    - uses: actions/checkout@v5
+    - uses: actions/checkout@v7
       with:
         fetch-depth: 0
         persist-credentials: false
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         go-version: 1.27.x
         check-latest: true
@@ -52,10 +52,10 @@ jobs:
     steps:
     # Registries do not accept capital letters in a name.
     - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV"
-    - uses: actions/checkout@v5
+    - uses: actions/checkout@v7
       with:
         persist-credentials: false
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         go-version: 1.27.x
         check-latest: true
@@ -78,15 +78,15 @@ jobs:
       run: |
         name=$(make push IMAGE="${IMAGE%-operator}" ARCHIVE="dist/release/egress-proxies-operator_${VERSION}_all-in-one_image.oci.tar")
         printf 'name=%s\ndigest=%s\n' "${IMAGE%-operator}" "${name##*@}" >>"$GITHUB_OUTPUT"
-    - uses: actions/attest-build-provenance@v3
+    - uses: actions/attest-build-provenance@v4
       with:
         subject-path: dist/release/*
-    - uses: actions/attest-build-provenance@v3
+    - uses: actions/attest-build-provenance@v4
       with:
         subject-name: ${{ env.IMAGE }}
         subject-digest: ${{ steps.image.outputs.digest }}
         push-to-registry: true
-    - uses: actions/attest-build-provenance@v3
+    - uses: actions/attest-build-provenance@v4
       with:
         subject-name: ${{ steps.all-in-one.outputs.name }}
         subject-digest: ${{ steps.all-in-one.outputs.digest }}
