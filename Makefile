@@ -207,10 +207,12 @@ controlplane-for-tests:
 # Most tests wait more than they compute, so more of them run at once than there are cores. go vet
 # is off, because make lint runs its checks.
 GOTEST_FLAGS := -json -vet=off -timeout 30m -p 4 -parallel 6
-GOTEST = $(GO) test $(GOTEST_FLAGS)
+# With TWICE=1, the tests that use a program such as Squid or Valkey run again without it.
+WRAPPER = $(if $(TWICE),$(CURDIR)/hack/test-twice)
+GOTEST = $(GO) test $(GOTEST_FLAGS) $(addprefix -exec ,$(WRAPPER))
 # The race detector needs cgo, but the programs that the tests build do not. Race detection is off
 # for bcrypt's cipher, which shares no state and would otherwise take a second for each password.
-GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=golang.org/x/crypto/blowfish=-race=false
+GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0 $(WRAPPER)" -gcflags=golang.org/x/crypto/blowfish=-race=false
 # hack/worlds builds the crawls of test/pushback with a runtime in which SCHEDULE decides the order
 # of the goroutines.
 CRAWLS := $(MODULE)/test/pushback

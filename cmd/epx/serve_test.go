@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -139,10 +140,7 @@ func TestServe_TheDemoTakesAVendorFromAFile(t *testing.T) {
 // its certificate and its access log. The rate is so low that a crawl exceeds it on a busy machine too.
 func startLimitingNginx(u *user) (url, certificate, log string) {
 	t, dir := u.t, u.t.TempDir()
-	nginx, err := exec.LookPath("/usr/sbin/nginx")
-	if err != nil {
-		t.Skip("nginx is not installed")
-	}
+	nginx := installed.Need(t, "/usr/sbin/nginx")
 
 	certificate, key, log := filepath.Join(dir,
 		"site.crt"), filepath.Join(dir, "site.key"), filepath.Join(dir, "access.log")

@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
@@ -201,9 +202,7 @@ func (o *office) crawlThroughRestart(t *testing.T, via string, kill func(), star
 func TestVia_WorksWhereAProxyIsTheOnlyWayOut(t *testing.T) {
 	tier.Full(t, "it runs Squid and ssh in network namespaces")
 	for _, program := range []string{"squid", "/usr/sbin/sshd", "ssh", "openssl", "curl"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("%s is not installed; run hack/install", program)
-		}
+		installed.Need(t, program)
 	}
 	if !isolated.Inside() {
 		isolated.Rerun(t)

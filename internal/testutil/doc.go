@@ -4,6 +4,7 @@
 //   - An API server: controlplane.Config(t), with controlplane.Main(m) in TestMain.
 //   - A write that the API server rejects: admissionpolicy.Deny.
 //   - A program of cmd/: programs.Install, which links it once for all packages.
+//   - A program that may be missing, such as Squid: installed.Need, which skips the test without it.
 //   - A child process or a real timeout: tier.Standard(t), which leaves the test to make test.
 //   - Many seconds, or Helm, kustomize or kubectl: tier.Full(t, reason), which leaves it to make
 //     test-full.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -46,9 +47,7 @@ for body in modules.values():
 
 func pythonAPI(t *testing.T) []string {
 	tier.Standard(t)
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is not installed")
-	}
+	installed.Need(t, "python3")
 
 	cmd := exec.CommandContext(t.Context(), "python3", "-c", pythonNames, filepath.Join(root, "clients/python/src"))
 	cmd.Stderr = os.Stderr

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -39,9 +40,7 @@ func fillWithFieldNames(v reflect.Value, name string) {
 
 func TestTheCommandForAReportKeepsOnlyStatusesTriesAndTheNamesOfRules(t *testing.T) {
 	tier.Standard(t)
-	if _, err := exec.LookPath("jq"); err != nil {
-		t.Skip("hack/install docs installs what is missing: ", err)
-	}
+	installed.Need(t, "jq")
 
 	guide, err := os.ReadFile(filepath.Join(root, "docs/guides/diagnose.md"))
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -96,9 +97,7 @@ func newNetwork(t *testing.T) (guest, neighbour *namespace) {
 		t.Skip("network namespaces need root")
 	}
 	for _, program := range []string{"ip", "nft", "squid", "openssl"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("%s is not installed; run hack/install", program)
-		}
+		installed.Need(t, program)
 	}
 
 	guest, neighbour = newNamespace(t), newNamespace(t)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/config"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -45,9 +46,7 @@ func TestTemplate_FitsEveryCloud(t *testing.T) {
 
 func TestSquid_ParsesTheConfigurationWithoutWarnings(t *testing.T) {
 	tier.Standard(t)
-	if _, err := exec.LookPath("squid"); err != nil {
-		t.Skip("squid is not installed; run hack/install")
-	}
+	installed.Need(t, "squid")
 
 	for name, variables := range map[string][]string{"plain": withoutTLS, "TLS": newCertificate(t, ecdsaKey...).variables()} {
 		file := filepath.Join(boot(t, variables, nil), "squid.conf")

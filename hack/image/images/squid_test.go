@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -29,9 +30,7 @@ import (
 // system, and sends requests that need the helper and an error page.
 func TestSquidRunsFromItsImageAlone(t *testing.T) {
 	tier.Full(t, "it packs Squid into an image")
-	if _, err := os.Stat("/usr/sbin/squid"); err != nil {
-		t.Skipf("squid is not installed here: %v", err)
-	}
+	installed.Need(t, "/usr/sbin/squid")
 
 	img, err := Squid(t.Context())
 	must(t, err)

@@ -27,6 +27,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -128,9 +129,7 @@ func TestCertificates_SitesThatABrowserWarnsOfAreRejected(t *testing.T) {
 }
 
 func openssl(t *testing.T, arguments ...string) *exec.Cmd {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed")
-	}
+	installed.Need(t, "openssl")
 	return exec.CommandContext(t.Context(), "openssl", arguments...)
 }
 

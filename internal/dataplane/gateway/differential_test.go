@@ -18,6 +18,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -26,9 +27,7 @@ import (
 func TestDifferential(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed")
-	}
+	installed.Need(t, "curl")
 
 	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("DIFFERENTIAL_SEEDS"), "1"), 10, 16)
 	if err != nil {

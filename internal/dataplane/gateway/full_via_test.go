@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -29,9 +30,7 @@ const remoteHost = "192.0.2.1"
 // startTinyproxy starts a Tinyproxy that serves maxClients connections. Its parent proxy leads each
 // tunnel to the same port on loopback.
 func (w *web) startTinyproxy(maxClients int) *upstream.Via {
-	if _, err := exec.LookPath("tinyproxy"); err != nil {
-		w.Skip("tinyproxy is not installed; run hack/install")
-	}
+	installed.Need(w, "tinyproxy")
 	_, parent, _ := w.serve(forwardproxy.Config{
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			port := netip.MustParseAddrPort(address).Port()

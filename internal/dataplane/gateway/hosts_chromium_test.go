@@ -5,13 +5,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/net/websocket"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -79,9 +79,7 @@ func (g inspector) socksWithoutCredentials() string {
 
 func TestChromium_ReachesOnlyTheHostsOfItsToken(t *testing.T) {
 	tier.Full(t, "it starts a browser for each protocol")
-	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("chromium is not installed; run hack/install docs")
-	}
+	installed.Need(t, "chromium")
 
 	for name, c := range map[string]struct {
 		proxy    func(inspector) string

@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -215,9 +216,7 @@ func TestMirror_CurlIsServedByOpenSSL(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tier.Standard(t)
-			if _, err := exec.LookPath("curl"); err != nil {
-				t.Skip("curl is not installed")
-			}
+			installed.Need(t, "curl")
 
 			w := newTLSWeb(t, echoExit)
 			server := w.startOpenSSL(c.options...)

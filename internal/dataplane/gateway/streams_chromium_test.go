@@ -5,20 +5,18 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func needChromium(t *testing.T) {
 	tier.Full(t, "it starts a browser")
-	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("chromium is not installed; run hack/install docs")
-	}
+	installed.Need(t, "chromium")
 }
 
 // titleOf returns the title of a page once Chromium has loaded it.

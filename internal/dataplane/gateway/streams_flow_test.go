@@ -24,6 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -207,9 +208,7 @@ class Burst implements X509TrustManager {
 
 func TestStreams_JavaSends200RequestsAtOnce(t *testing.T) {
 	tier.Full(t, "it compiles a Java program")
-	if _, err := exec.LookPath("javac"); err != nil {
-		t.Skip("Java is not installed; run hack/install docs")
-	}
+	installed.Need(t, "javac")
 
 	await := together(t, 200)
 	w := newWeb(t, func(_ http.ResponseWriter, v visit) {

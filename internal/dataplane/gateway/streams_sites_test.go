@@ -27,6 +27,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -36,10 +37,7 @@ import (
 // skips the test without the program.
 func (w *tlsWeb) runSite(file, content, program string, arguments ...string) {
 	tier.Standard(w)
-	path, err := exec.LookPath(program)
-	if err != nil {
-		w.Skipf("%s is not installed", program)
-	}
+	path := installed.Need(w, program)
 
 	dir, leaf := w.TempDir(), w.issue("shop.test", w.root)
 	key, err := x509.MarshalPKCS8PrivateKey(leaf.key)

@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -289,9 +290,7 @@ func TestStreams_CountAgainstTheLimitOfTheirPrincipal(t *testing.T) {
 // Some versions of curl drop a complete response if its stream is reset during the upload, although
 // the protocol allows that.
 func TestStreams_AnEarlyResponseLetsTheUploadFinish(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed")
-	}
+	installed.Need(t, "curl")
 
 	w := newWeb(t, echoExit)
 	w.addExit("a")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -44,9 +45,7 @@ func TestInspect_ClientsThatIgnoreTheUsualVariablesTrustTheCA(t *testing.T) {
 		"php":    `php -r '$c = curl_init($argv[1]); curl_exec($c); fwrite(STDERR, curl_error($c));' "$1"`,
 	} {
 		t.Run(program, func(t *testing.T) {
-			if _, err := exec.LookPath(program); err != nil {
-				t.Skip(program, "is not installed; run hack/install docs")
-			}
+			installed.Need(t, program)
 
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 				rw.Header().Set("Content-Type", "video/mp4")

@@ -20,6 +20,7 @@ import (
 	"github.com/go-logr/logr/funcr"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -131,9 +132,7 @@ func TestCertificate_SuitsEveryKindOfName(t *testing.T) {
 
 func TestCertificate_PassesStrictVerificationByOpenSSL(t *testing.T) {
 	tier.Standard(t)
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("needs openssl")
-	}
+	installed.Need(t, "openssl")
 
 	r := newRig(t)
 	r.use(t, newAuthority())

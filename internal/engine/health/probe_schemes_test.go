@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -29,10 +30,7 @@ import (
 // args and in the file {dir}/conf.
 func startProgram(t *testing.T, name, config string, args ...string) int32 {
 	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Skipf("%s is not installed; run hack/install test", name)
-	}
+	path := installed.Need(t, name)
 
 	dir, port := t.TempDir(), ports.Reserve(t)
 	fill := strings.NewReplacer("{port}", fmt.Sprint(port), "{dir}", dir).Replace

@@ -23,6 +23,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -55,9 +56,7 @@ func (s *squidProcess) said() string {
 func needSquid(t *testing.T) {
 	t.Helper()
 	tier.Standard(t)
-	if _, err := exec.LookPath("squid"); err != nil {
-		t.Skip("squid is not installed (Debian and Ubuntu: apt-get install squid)")
-	}
+	installed.Need(t, "squid")
 	if _, err := os.Stat(authHelper); err != nil {
 		t.Skipf("%s is not installed (Debian and Ubuntu: apt-get install squid)", authHelper)
 	}

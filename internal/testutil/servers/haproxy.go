@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -20,10 +21,7 @@ import (
 // It skips the test if HAProxy is not installed.
 func HAProxy(t *testing.T, certificate *tls.Certificate, backend net.Addr, rules string) net.Listener {
 	tier.Standard(t)
-	haproxy, err := exec.LookPath("haproxy")
-	if err != nil {
-		t.Skip("haproxy is not installed; hack/install test installs it")
-	}
+	haproxy := installed.Need(t, "haproxy")
 
 	key, err := x509.MarshalPKCS8PrivateKey(certificate.PrivateKey)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -19,10 +20,7 @@ import (
 // lines of settings. It skips the test if Squid is not installed.
 func Squid(t *testing.T, settings string) netip.AddrPort {
 	tier.Standard(t)
-	squid, err := exec.LookPath("squid")
-	if err != nil {
-		t.Skip("squid is not installed; hack/install test installs it")
-	}
+	squid := installed.Need(t, "squid")
 
 	address := netip.MustParseAddrPort(ports.Address(t))
 	dir, err := os.MkdirTemp("", "squid-") //nolint:usetesting // Squid drops root, and could not enter the parent of t.TempDir

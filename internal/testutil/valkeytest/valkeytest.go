@@ -9,18 +9,22 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// ErrNotInstalled says that no server is on PATH.
-var ErrNotInstalled = errors.New("neither valkey-server nor redis-server is on PATH; hack/install test installs one")
+var errNotInstalled = errors.New("neither valkey-server nor redis-server is on PATH; hack/install test installs one")
+
+// programs returns the names of the servers, with the preferred one first.
+func programs() []string { return []string{"valkey-server", "redis-server"} }
 
 // Server is a server that saves nothing unless told to.
 type Server struct {
@@ -40,10 +44,12 @@ type Server struct {
 func New(t testing.TB, config string, args ...string) *Server {
 	t.Helper()
 	tier.Standard(t)
-	s, err := Start(t.TempDir(), ports.Address(t), config, args...)
-	if errors.Is(err, ErrNotInstalled) && os.Getenv("REQUIRE_VALKEY") == "" {
-		t.Skip(err)
+	if _, ok := installed.Find(t, programs()...); !ok && os.Getenv("REQUIRE_VALKEY") != "" {
+		t.Fatal("REQUIRE_VALKEY is set, and ", errNotInstalled)
 	}
+	installed.Need(t, programs()...)
+
+	s, err := Start(t.TempDir(), ports.Address(t), config, args...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,17 +83,20 @@ func Start(dir, address, config string, args ...string) (*Server, error) {
 
 	s := &Server{Address: address, dir: dir, args: append([]string{file}, args...)}
 	s.Client = redis.NewClient(&redis.Options{Addr: address, ReadTimeout: time.Minute, DialerRetries: 1})
-	return s, s.Restart()
+	if err := s.Restart(); err != nil {
+		return nil, errors.Join(err, s.Client.Close()) // An open client has goroutines.
+	}
+	return s, nil
 }
 
 // Restart starts the server again after Kill, with what it has last saved.
 func (s *Server) Restart() error {
-	program, err := exec.LookPath("valkey-server")
-	if err != nil {
-		if program, err = exec.LookPath("redis-server"); err != nil {
-			return ErrNotInstalled
-		}
+	names := programs()
+	i := slices.IndexFunc(names, func(name string) bool { _, err := exec.LookPath(name); return err == nil })
+	if i < 0 {
+		return errNotInstalled
 	}
+	program := names[i]
 
 	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 	defer cancel()
@@ -98,6 +107,7 @@ func (s *Server) Restart() error {
 	}
 
 	s.Process = s.cmd.Process
+	var err error
 	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
 		if err = s.Client.Ping(ctx).Err(); err == nil || strings.HasPrefix(err.Error(), "NOAUTH") {
 			return nil

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -13,15 +14,11 @@ import (
 func promtool(t *testing.T, dir string, args ...string) {
 	t.Helper()
 	tier.Standard(t)
-	path, err := exec.LookPath("promtool")
-	if err != nil {
-		if os.Getenv("REQUIRE_PROMTOOL") == "1" {
-			t.Fatal("REQUIRE_PROMTOOL is 1, and there is no promtool: ", err)
-		}
-		t.Skip("there is no promtool; on Debian and Ubuntu `hack/install monitoring` installs it")
+	if _, ok := installed.Find(t, "promtool"); !ok && os.Getenv("REQUIRE_PROMTOOL") == "1" {
+		t.Fatal("REQUIRE_PROMTOOL is 1, and there is no promtool")
 	}
 
-	cmd := exec.CommandContext(t.Context(), path, args...)
+	cmd := exec.CommandContext(t.Context(), installed.Need(t, "promtool"), args...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool %v: %v\n%s", args, err, out)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -157,10 +158,7 @@ func TestTheBeginningOfAnImage(t *testing.T) {
 // For images created by the installed qemu-img, the header check must agree with qemu-img.
 func TestImagesOfTheInstalledQEMU(t *testing.T) {
 	tier.Standard(t)
-	tool, err := exec.LookPath("qemu-img")
-	if err != nil {
-		t.Skip("no qemu-img")
-	}
+	tool := installed.Need(t, "qemu-img")
 
 	dir := t.TempDir()
 	run := func(t *testing.T, args ...string) []byte {

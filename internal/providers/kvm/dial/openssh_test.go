@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -23,10 +24,7 @@ import (
 func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra string) string {
 	t.Helper()
 	tier.Standard(t)
-	path := "/usr/sbin/sshd"
-	if _, err := os.Stat(path); err != nil {
-		t.Skip("sshd is not installed (Debian and Ubuntu: apt-get install openssh-server)")
-	}
+	path := installed.Need(t, "/usr/sbin/sshd")
 
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "host"), hostKey)
