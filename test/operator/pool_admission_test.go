@@ -104,12 +104,12 @@ func TestPool_ReplacesNoMemberForWhatAdmissionChanges(t *testing.T) {
 	await("has started", 3, recorded)
 
 	stopEarlierRelease()
-	x.operator = x.startOperator()
+	x.operator = x.startOperatorAndWait()
 	await("has been upgraded", 3, recorded)
 
 	stopEarlierRelease()
 	fatal(t, x.c.Patch(t.Context(), pool, mergePatch(`{"spec":{"template":{"spec":{"tier":2,"healthCheck":{"expectedStatus":204}}}}}`)))
-	x.operator = x.startOperator()
+	x.operator = x.startOperatorAndWait()
 	await("follows a change across an upgrade", 4, func(p *v1alpha1.Proxy) bool { return p.Spec.Tier == 2 && p.Spec.Probe().ExpectedStatus == 204 })
 	x.deletePool(pool)
 }
