@@ -43,7 +43,7 @@ You should have received a copy of the GNU General Public License along with thi
 // licenceFiles writes texts as the licence files of a module.
 func licenceFiles(t *testing.T, module string, texts ...string) shipped.LicenceFiles {
 	t.Helper()
-	out := shipped.LicenceFiles{Module: shipped.Module{Path: module, Version: "v1.2.3"}}
+	out := shipped.LicenceFiles{Path: module, Version: "v1.2.3"}
 	dir := t.TempDir()
 	for i, text := range texts {
 		file := filepath.Join(dir, "LICENSE."+string(rune('a'+i)))

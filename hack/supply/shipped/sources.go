@@ -144,7 +144,7 @@ func (p *Programs) list(ctx context.Context, root string) ([]listed, error) {
 // standard returns the licence files of Go itself. Some distributions keep the licence outside
 // GOROOT. The one of golang.org/x/sys is then used, which has the same text.
 func (p *Programs) standard(ctx context.Context, root string) (LicenceFiles, error) {
-	out := LicenceFiles{Module: Module{Path: Stdlib, Version: p.Go}}
+	out := LicenceFiles{Path: Stdlib, Version: p.Go}
 	for _, args := range [][]string{{"env", "GOROOT"}, {"list", "-m", "-f", "{{.Dir}}", "golang.org/x/sys"}} {
 		dir, err := p.goCommand(ctx, root, args...)
 		if err != nil {
