@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/check"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/console"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/copyto"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/deletion"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/get"
@@ -40,6 +41,7 @@ func addCommands(root *cobra.Command, f *factory.Factory) {
 		run.NewURL(f),
 		run.NewForward(f),
 		run.NewCA(f),
+		copyto.New(f),
 		ban.New(f),
 		ban.NewUnban(f, run.ForgetInJobs),
 	)

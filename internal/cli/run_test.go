@@ -115,6 +115,35 @@ func TestCA_IsAcceptedOnlyWhereNobodyCanReplaceIt(t *testing.T) {
 	}
 }
 
+func TestCA_ComesFromATeamsFileIfTheAPIUsesPlainHTTP(t *testing.T) {
+	mounted, _, err := authority.Generate(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	sent, _, err := authority.Generate(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, access := t.TempDir(), client.Access{CACertificate: string(sent)}
+
+	t.Setenv(route.EnvCAFile, writeFile(t, dir, "ca.crt", string(mounted)))
+	for isTamperProof, want := range map[bool][]byte{false: mounted, true: sent} {
+		got, err := (route.CASource{}).Accept(&factory.API{TamperProof: isTamperProof}, access)
+		if err != nil || string(got) != string(want) {
+			t.Errorf("with TamperProof %t, the CA is %q: %v", isTamperProof, got, err)
+		}
+	}
+
+	for path, says := range map[string]string{
+		dir + "/missing": "mount the team's ConfigMap", writeFile(t, dir, "empty", ""): "has no PEM certificate",
+	} {
+		t.Setenv(route.EnvCAFile, path)
+		if _, err := (route.CASource{}).Accept(&factory.API{}, access); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
+
 func TestInspect_FailsWithoutAUsableCA(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	for _, c := range []struct {

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -27,12 +29,19 @@ func (s *CASource) Register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.AllowHTTP, "inspect-allow-http", false, "accept the CA from another host over plain HTTP")
 }
 
+// EnvCAFile names a file with the CA of an API that is reached over plain HTTP.
+const EnvCAFile = "EGRESS_INSPECTION_CA_FILE"
+
 // Accept returns the CA of access as PEM text, unless somebody on the network could have replaced it.
+// In that case it returns the CA in the file of EnvCAFile, if there is one.
 func (s CASource) Accept(from *factory.API, access client.Access) ([]byte, error) {
 	if access.CACertificate == "" {
 		return nil, errNoCA
 	}
 	if !from.TamperProof && !s.AllowHTTP {
+		if path := os.Getenv(EnvCAFile); path != "" {
+			return readCA(path)
+		}
 		return nil, exit.Usagef("the CA came from %s over plain HTTP, where anyone on the path could replace it; "+
 			"use an https URL or a port-forward, or pass --inspect-allow-http", from.Where)
 	}
@@ -40,6 +49,19 @@ func (s CASource) Accept(from *factory.API, access client.Access) ([]byte, error
 	certificates, err := authority.ParseCertificates([]byte(access.CACertificate))
 	if err != nil {
 		return nil, fmt.Errorf("the API's caCertificate %w", err)
+	}
+	return authority.Encode(certificates), nil
+}
+
+func readCA(path string) ([]byte, error) {
+	text, err := filewatch.Read(path, 1<<20)
+	if err != nil {
+		return nil, exit.Usagef("%s: %w; in a Pod, mount the team's ConfigMap there", EnvCAFile, err)
+	}
+
+	certificates, err := authority.ParseCertificates(text)
+	if err != nil {
+		return nil, exit.Usagef("%s: %s %w", EnvCAFile, path, err)
 	}
 	return authority.Encode(certificates), nil
 }

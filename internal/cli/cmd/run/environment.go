@@ -72,8 +72,11 @@ func (l launch) setVariables(e through.Environment, port *through.Port, isCaught
 func (l launch) setChromiumArgs(proxy string) error {
 	args := through.ChromiumArgs(proxy, nil)
 	if l.route.Inspected() {
-		// setTrustVariables has accepted the source of this CA.
-		published, err := authority.ParseCertificates([]byte(l.gateway.Access.CACertificate))
+		ca, err := l.source.Accept(l.gateway.API, l.gateway.Access)
+		if err != nil {
+			return err
+		}
+		published, err := authority.ParseCertificates(ca)
 		if err != nil {
 			return err
 		}
