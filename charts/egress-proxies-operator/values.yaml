@@ -155,6 +155,15 @@ inspection:
   # Lets a Site's insecureSkipVerify and a Proxy's siteCA take effect. Their authors can then read the inspected traffic through their proxies.
   allowTenantTrust: false
 
+teams:
+  # The namespaces whose crawlers get a token, the proxy variables and the CA (docs/guides/cluster-crawler.md). It requires gateway.enabled.
+  # An entry has a `namespace`, and optionally the fields of a team (docs/reference/api.md#teams).
+  entries: []
+  key:
+    # Your own Secret with the key `token`, from which the teams' tokens are derived. If empty, the chart generates one once and keeps it.
+    # Set this with Argo CD or `helm template`, because a new key changes every team's token.
+    existingSecret: ""
+
 # Operator flags (docs/reference/flags.md) without the leading dashes, such as `drain-timeout: 5m`.
 # Flags that the chart sets itself are not allowed. Ranges are checked when the new Pod starts. If that fails, the old Pod keeps serving,
 # except with the file store, where it has already stopped.
@@ -176,7 +185,7 @@ monitoring:
     namespace: ""
     labels: {grafana_dashboard: "1"}
 
-# Allow only labelled namespaces to reach the operator and the gateway. This requires a network plugin that enforces policies.
+# Allow only labelled namespaces and those of teams to reach the operator and the gateway. This requires a network plugin that enforces policies.
 networkPolicy:
   enabled: false
   # If empty, the labels are `crawl.example.com/crawlers: "true"` and `crawl.example.com/monitoring: "true"`.
@@ -202,6 +211,8 @@ rbac:
   namespaced: false
   # Let the roles view, edit and admin read the operator's objects, including inline cloud-init, which can contain secrets.
   aggregateToView: false
+  # Let the roles edit and admin manage Proxies, pools and Sites. Their holders can then rent VMs, and move a Proxy out of a Budget.
+  aggregateToEdit: false
 
 serviceAccount:
   # Your own service account for the operator. The chart binds its roles to that account, and creates none.

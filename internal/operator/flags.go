@@ -82,6 +82,8 @@ func (o *Options) groups() (groups []flagGroup) {
 		"Exit at startup if the API has no token from DISCOVERY_TOKEN or --token-file.")
 	f.StringVar(&o.tokenFile, "token-file", "",
 		"The `file` that lists principals with their tokens, namespaces and selectors. It is reloaded when it changes.")
+	f.StringVar(&o.teamsFile, "teams-file", "",
+		"The `file` that the chart writes from teams.entries. It is reloaded when it changes. The teams' tokens are derived from TEAMS_KEY.")
 	f.IntVar(&o.maxConnections, "discovery-max-connections", 4096,
 		"Maximum number of open connections to the API (1 to 1000000).")
 

@@ -42,8 +42,8 @@ func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener
 	if len(a.certificates) > 0 {
 		errs = append(errs, metrics.RegisterCertificates(r, a.certificates))
 	}
-	if p.file != nil {
-		errs = append(errs, metrics.RegisterTokens(r, p.file.Accepted))
+	if p.tokens() != nil {
+		errs = append(errs, metrics.RegisterTokens(r, p.accepted))
 	}
 	return errors.Join(errs...)
 }

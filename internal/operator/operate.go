@@ -33,7 +33,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/freshness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/serverclock"
@@ -303,7 +302,7 @@ func (a *app) managesInstances() bool {
 	return isClosed(a.mgr.Elected()) && isClosed(a.synced) && a.leadership.MayAct() && !a.caches.fleetIsStale()
 }
 
-// serveAPI registers the HTTP API, the reloader of its token file, and the gauges that read from
+// serveAPI registers the HTTP API, the reloaders of its principals, and the gauges that read from
 // both.
 func (a *app) serveAPI(m *metrics.Metrics, monitor *providerhealth.Monitor) error {
 	o, principals := a.o, a.files.principals
@@ -340,36 +339,11 @@ func (a *app) serveAPI(m *metrics.Metrics, monitor *providerhealth.Monitor) erro
 		}
 	}
 
-	if principals.file != nil {
-		if err := a.mgr.Add(principals.file); err != nil {
-			return err
-		}
+	if err := a.addPrincipals(principals); err != nil {
+		return err
 	}
 	discovery := api.Listener(o.discoveryAddress, a.files.discoveryTLS)
 	return errors.Join(a.gauges(a.core.Health, api, discovery, principals), a.mgr.Add(discovery))
-}
-
-// principals holds the API's clients as the token file lists them. file is nil without
-// --token-file.
-type principals struct{ file *tokenfile.Tokens }
-
-func (a *app) principals() (p principals, err error) {
-	if a.o.tokenFile == "" {
-		return p, nil
-	}
-	if p.file, err = tokenfile.Load(a.o.tokenFile, a.o.discoveryToken, a.clock,
-		a.mgr.GetLogger().WithName("tokens")); err != nil {
-		return p, fmt.Errorf("--token-file: %w", err)
-	}
-	return p, nil
-}
-
-func (p principals) tokens() server.Tokens {
-	if p.file == nil {
-		// Return an untyped nil, because an interface that holds a nil *tokenfile.Tokens is not nil.
-		return nil
-	}
-	return p.file
 }
 
 // secrets returns a cache of the Secrets that carry the label, and of nothing else.

@@ -73,6 +73,8 @@ type Options struct {
 	discoveryCert    string
 	discoveryKey     string
 	tokenFile        string
+	teamsFile        string
+	teamsKey         string // set only by TEAMS_KEY
 	startupHold      time.Duration
 	podName          string
 	podNS            string
@@ -133,8 +135,9 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 	o.installationsFile, _ = env(installations.Variable)
 	o.gatewayToken, _ = env("GATEWAY_TOKEN")
 	o.previousToken, _ = env("GATEWAY_TOKEN_PREVIOUS")
+	o.teamsKey, _ = env("TEAMS_KEY")
 	o.leaseStore.password, _ = env("LEASE_STORE_PASSWORD")
-	if o.discoveryToken == "" && o.tokenFile == "" && !isStated(f, "discovery-bind-address") {
+	if o.discoveryToken == "" && o.tokenFile == "" && o.teamsFile == "" && !isStated(f, "discovery-bind-address") {
 		o.discoveryAddress = openAPIAddress
 	}
 	return o, o.validate()
@@ -257,7 +260,7 @@ func (o *Options) validate() error {
 	}
 	address("discovery-bind-address", o.discoveryAddress, false)
 	address("gateway-api-bind-address", o.inspection.apiAddress, true)
-	errs = append(errs, o.inspection.validate())
+	errs = append(errs, o.inspection.validate(), o.validateTeams())
 	number("discovery-max-connections", o.maxConnections, 1, 1_000_000)
 	duration("max-lease-ttl", o.maxLeaseTTL, time.Second, 24*time.Hour)
 	duration("default-lease-ttl", o.defaultLeaseTTL, time.Second, o.maxLeaseTTL)

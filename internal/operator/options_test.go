@@ -28,6 +28,7 @@ These come from environment variables and have no flag, because flags show in pr
 | ~DISCOVERY_TOKEN~ | The [API token](api.md#tokens) that has access to all proxies. |
 | ~GATEWAY_TOKEN~ | The token that [gateways](gateway.md) use. Without it, the operator serves no gateway. |
 | ~GATEWAY_TOKEN_PREVIOUS~ | A second token that is accepted, with the passwords that belong to it, while you [rotate](../operations/upgrade-backup.md#rotate-the-gateway-token) ~GATEWAY_TOKEN~. |
+| ~TEAMS_KEY~ | The key from which the tokens of [teams](api.md#teams) are derived, with at least 32 random characters. Changing it changes them all. |
 | ~LEASE_STORE_PASSWORD~ | The Valkey password, unless ~--lease-store-password-file~ is set. |
 
 Changing one requires a restart. ~--token-file~ and ~--lease-store-password-file~ can change without one.
@@ -159,6 +160,22 @@ func TestOptionsAreBounded(t *testing.T) {
 				t.Fatalf("drift poll %s", o.driftPoll)
 			}
 		})
+	}
+}
+
+func TestTeams_NeedAGatewayAndAKeyOfTheirOwn(t *testing.T) {
+	key, other := strings.Repeat("k", minTeamsKey), strings.Repeat("g", minTeamsKey)
+	for says, env := range map[string]map[string]string{
+		"":                {"TEAMS_KEY": key, "GATEWAY_TOKEN": other},
+		"needs a gateway": {"TEAMS_KEY": key},
+		"needs TEAMS_KEY": {"TEAMS_KEY": key[1:], "GATEWAY_TOKEN": other},
+		"must differ":     {"TEAMS_KEY": key, "GATEWAY_TOKEN": key},
+	} {
+		_, err := parse([]string{"--teams-file=teams.yaml", "--gateway-url=http://gateway:3128"},
+			func(name string) (string, bool) { value, ok := env[name]; return value, ok }, io.Discard)
+		if (err == nil) != (says == "") || !strings.Contains(fmt.Sprint(err), says) {
+			t.Errorf("got %v, want %q", err, says)
+		}
 	}
 }
 

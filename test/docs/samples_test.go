@@ -57,6 +57,19 @@ func TestSamples_TheSiteAndTheBudgetAreAdmitted(t *testing.T) {
 	}
 }
 
+func TestSamples_TheCrawlersAreAdmittedAndTheGuideShowsTheFirst(t *testing.T) {
+	const plain = "config/samples/crawler_cronjob.yaml"
+	for _, file := range []string{plain, "config/samples/crawler_epx_cronjob.yaml"} {
+		if err := dryRun(t, documents(t, file, read(t, file))[0]); err != nil {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+
+	if _, cronJob, _ := strings.Cut(read(t, plain), "\n"); !strings.Contains(read(t, "docs/guides/cluster-crawler.md"), cronJob+"```") {
+		t.Errorf("%s differs from the CronJob in the guide", plain)
+	}
+}
+
 // The sample providers file must work as it is, and also with its entries uncommented.
 func TestEveryTypeHasASampleEntry(t *testing.T) {
 	sample := read(t, "config/samples/providers-config.yaml")

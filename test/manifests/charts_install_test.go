@@ -27,7 +27,7 @@ func release(t *testing.T, c client.Client, args ...string) {
 
 	t.Cleanup(func() {
 		mustHelm(t, "uninstall", name, "--ignore-not-found")
-		for _, secret := range []string{tokenSecret, gatewayName, caSecret, gatewayAPISecret} {
+		for _, secret := range []string{tokenSecret, gatewayName, caSecret, gatewayAPISecret, teamsName} {
 			_ = c.Delete(context.WithoutCancel(t.Context()), &corev1.Secret{Namespace: system, Name: secret})
 		}
 	})

@@ -102,7 +102,7 @@ func wantOneError(t *testing.T, values, says string) {
 var own = []string{
 	"--discovery-bind-address", "--discovery-tls-cert-file", "--discovery-tls-key-file", "--health-probe-bind-address", "--leader-elect",
 	"--leader-election-id", "--leader-election-namespace", "--metrics-bind-address", "--pod-name", "--pod-namespace", "--providers-config",
-	"--lease-store", "--lease-store-ca-file", "--lease-store-password-file", "--require-auth", "--token-file", "--version",
+	"--lease-store", "--lease-store-ca-file", "--lease-store-password-file", "--require-auth", "--teams-file", "--token-file", "--version",
 	"--inspect-ca-cert-file", "--inspect-ca-key-file", "--inspect-allow-tenant-trust", "--gateway-api-bind-address", "--gateway-api-cert-dir",
 }
 

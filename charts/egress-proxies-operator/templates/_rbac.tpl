@@ -103,8 +103,10 @@ rules:
 {{- end -}}
 
 {{- define "rbac.checks" -}}
-{{- if and (.Values.rbac).aggregateToView (not (include "rbac.create" .)) -}}
-{{- fail "rbac.aggregateToView: rbac.create is off, so the chart creates no role; enable it or remove this value" -}}
+{{- range list "aggregateToView" "aggregateToEdit" -}}
+{{- if and (get (default dict $.Values.rbac) .) (not (include "rbac.create" $)) -}}
+{{- fail (printf "rbac.%s: rbac.create is off, so the chart creates no role; enable it or remove this value" .) -}}
+{{- end -}}
 {{- end -}}
 {{- if (.Values.rbac).namespaced -}}
 {{- include "rbac.checkFlags" . -}}

@@ -1,6 +1,8 @@
 {{- include "operator.checks" . -}}
 {{- include "leaseStore.checks" . -}}
 {{- include "inspection.checks" . -}}
+{{- include "teams.checks" . -}}
+{{- $teams := (.Values.teams).entries -}}
 {{- $store := include "leaseStore.values" . | fromYaml -}}
 {{- $file := eq $store.type "file" -}}
 {{- $storeCA := or $store.caSecret $store.caConfigMap -}}
@@ -111,6 +113,9 @@ spec:
         {{- if .Values.discovery.namedTokens.existingSecret }}
         - --token-file=/etc/discovery-tokens/tokens.yaml
         {{- end }}
+        {{- if $teams }}
+        - --teams-file=/etc/teams/teams.yaml
+        {{- end }}
         {{- if and (include "gateway.enabled" .) (not (get (default dict .Values.flags) "gateway-url")) }}
         - --gateway-url=http://{{ include "gateway.name" . }}.$(POD_NAMESPACE).svc:{{ .Values.gateway.service.port }}
         {{- end }}
@@ -143,6 +148,10 @@ spec:
           valueFrom: {secretKeyRef: {name: {{ include "gateway.tokenSecret" . | quote }}, key: token}}
         - name: GATEWAY_TOKEN_PREVIOUS
           valueFrom: {secretKeyRef: {name: {{ include "gateway.tokenSecret" . | quote }}, key: previous, optional: true}}
+        {{- end }}
+        {{- if $teams }}
+        - name: TEAMS_KEY
+          valueFrom: {secretKeyRef: {name: {{ include "teams.keySecret" . | quote }}, key: token}}
         {{- end }}
         {{- if ne $store.type "memory" }}
         - name: EPX_LEASE_STORE
@@ -193,6 +202,11 @@ spec:
           readOnly: true
         - name: tmp
           mountPath: /tmp
+        {{- if $teams }}
+        - name: teams
+          mountPath: /etc/teams
+          readOnly: true
+        {{- end }}
         {{- range include "operator.secretVolumes" . | fromYamlArray }}
         - name: {{ .name }}
           mountPath: {{ .path }}
@@ -215,6 +229,10 @@ spec:
         configMap: {name: {{ include "operator.prefix" . }}-providers}
       - name: tmp
         emptyDir: {sizeLimit: 64Mi} # on the node's disk: in memory it would count towards the memory limit
+      {{- if $teams }}
+      - name: teams
+        configMap: {name: {{ include "teams.name" . }}}
+      {{- end }}
       {{- range include "operator.secretVolumes" . | fromYamlArray }}
       - name: {{ .name }}
         secret:

@@ -13,6 +13,7 @@ spec:
     - namespaceSelector:
         matchLabels:
           {{- .Values.networkPolicy.crawlers | default (dict "crawl.example.com/crawlers" "true") | toYaml | nindent 10 }}
+    {{- include "teams.networkPeer" . }}
     ports:
     - {port: proxy, protocol: TCP}
     - {port: proxy-tls, protocol: TCP}

@@ -18,6 +18,7 @@ spec:
     - namespaceSelector:
         matchLabels:
           {{- .Values.networkPolicy.crawlers | default (dict "crawl.example.com/crawlers" "true") | toYaml | nindent 10 }}
+    {{- include "teams.networkPeer" . }}
     ports:
     - {port: discovery, protocol: TCP}
   - from:

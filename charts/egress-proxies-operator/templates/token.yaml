@@ -5,6 +5,9 @@
 {{- if and (include "gateway.enabled" .) (not .Values.gateway.token.existingSecret) -}}
 {{- $names = append $names (include "gateway.tokenSecret" .) -}}
 {{- end -}}
+{{- if and (.Values.teams).entries (not ((.Values.teams).key).existingSecret) -}}
+{{- $names = append $names (include "teams.keySecret" .) -}}
+{{- end -}}
 {{- range $name := $names }}
 {{- $there := lookup "v1" "Secret" $.Release.Namespace $name }}
 {{- if not $there }}

@@ -102,7 +102,7 @@ func (e election) Collect(ch chan<- prometheus.Metric) {
 // loaded successfully. accepted is called at every scrape.
 func RegisterTokens(r prometheus.Registerer, accepted func() bool) error {
 	s := &set{r: r}
-	s.value("token_file_last_reload_successful", "1 if the current token file was loaded successfully, otherwise 0. Absent if none is configured.", func() float64 {
+	s.value("token_file_last_reload_successful", "1 if the current token file and every team were loaded successfully, otherwise 0. Absent if neither is configured.", func() float64 {
 		if accepted() {
 			return 1
 		}

@@ -20,6 +20,11 @@ func gatewayPassword(gatewayToken string, tokenHash [sha256.Size]byte) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
+// GatewayPassword returns the password that /v1/access gives to the holder of an API token.
+func GatewayPassword(gatewayToken, token string) string {
+	return gatewayPassword(gatewayToken, sha256.Sum256([]byte(token)))
+}
+
 // logins returns what gateways need to check the password of each token, in a fixed order.
 func (g *gatewayProtocol) logins() (logins []gatewayapi.Login) {
 	add := func(hash [sha256.Size]byte, p Principal) {

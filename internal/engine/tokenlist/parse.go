@@ -1,6 +1,7 @@
 package tokenlist
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	yamlv3 "go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
@@ -64,31 +66,12 @@ var errNoTokens = errors.New(`tokens: 0 entries; to have none, write "tokens: []
 // Parse reads the content of a token file. Its errors name entries and fields, but never quote a
 // token. defaultToken is the hash of the default token, which no entry may use.
 func Parse(data []byte, defaultToken [sha256.Size]byte) ([]Entry, error) {
-	root, problem := yamldoc.Read(data)
-	if problem != nil {
-		return nil, problem
-	}
-	if root == nil {
-		return nil, errNoTokens
-	}
-	if err := checkPlain(root); err != nil {
-		return nil, err
-	}
-
-	raw, err := yaml.YAMLToJSONStrict(data)
-	if err != nil {
-		return nil, errors.New("it is not valid YAML, or a key appears twice") // the text of err may quote a token
-	}
-
 	var file struct {
 		Tokens []entry `json:"tokens"`
 	}
-	if err := json.Unmarshal(raw, &file, json.RejectUnknownMembers(true)); err != nil {
-		if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
-			return nil, fmt.Errorf("line %d: %s: unknown field or wrong type; quote a value that looks like a number or a boolean",
-				lineOf(root, semantic.JSONPointer), redactedPath(semantic.JSONPointer))
-		}
-		return nil, errors.New("it is not valid")
+	root, err := decode(data, &file)
+	if err != nil {
+		return nil, err
 	}
 
 	if file.Tokens == nil { // the file may be truncated; only an explicit "tokens: []" means no tokens
@@ -103,6 +86,7 @@ func Parse(data []byte, defaultToken [sha256.Size]byte) ([]Entry, error) {
 	var errs []error
 	for i, e := range file.Tokens {
 		p, err := e.principal()
+		err = cmp.Or(checkName(e.Name), checkToken(e.Token), err)
 		namesake, taken := names[e.Name]
 		switch {
 		case err == nil && taken && e.Observer != namesake.Observer:
@@ -132,6 +116,35 @@ func Parse(data []byte, defaultToken [sha256.Size]byte) ([]Entry, error) {
 	return out, errors.Join(errs...)
 }
 
+// decode reads a YAML document into file, which an empty document leaves unchanged. It returns the
+// document's root for lineOf. Its errors quote no value.
+func decode(data []byte, file any) (*yamlv3.Node, error) {
+	root, problem := yamldoc.Read(data)
+	if problem != nil {
+		return nil, problem
+	}
+	if root == nil {
+		return &yamlv3.Node{}, nil
+	}
+	if err := checkPlain(root); err != nil {
+		return nil, err
+	}
+
+	raw, err := yaml.YAMLToJSONStrict(data)
+	if err != nil {
+		return nil, errors.New("it is not valid YAML, or a key appears twice") // the text of err may quote a token
+	}
+
+	if err := json.Unmarshal(raw, file, json.RejectUnknownMembers(true)); err != nil {
+		if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
+			return nil, fmt.Errorf("line %d: %s: unknown field or wrong type; quote a value that looks like a number or a boolean",
+				lineOf(root, semantic.JSONPointer), redactedPath(semantic.JSONPointer))
+		}
+		return nil, errors.New("it is not valid")
+	}
+	return root, nil
+}
+
 // redactedPath returns the path p for use in an error message. It cuts the path at the first name
 // that is not a known field, because an unknown name may be a token in the wrong place.
 func redactedPath(p jsontext.Pointer) string {
@@ -139,6 +152,7 @@ func redactedPath(p jsontext.Pointer) string {
 	for token := range p.Tokens() {
 		known := slices.Contains([]string{
 			"tokens", "name", "token", "namespaces", "selector", "observer", "hosts", "allow", "deny", "gatewayOnly",
+			"teams", "objectName", "api", "apiCAFile", "namespace", "generation", "inspect", "noProxy",
 		}, token)
 		if _, err := strconv.ParseUint(token, 10, 16); err != nil && !known {
 			b.WriteString("/?")
@@ -154,7 +168,7 @@ func (e *entry) principal() (Principal, error) {
 		Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value,
 		Observer: e.Observer, GatewayOnly: e.GatewayOnly,
 	}
-	if err := e.check(); err != nil || !e.Hosts.given {
+	if err := e.checkScope(); err != nil || !e.Hosts.given {
 		return p, err
 	}
 
@@ -176,16 +190,24 @@ func (h *hosts) list() (*hostlist.List, error) {
 	return hostlist.New(h.Allow.value, h.Deny.value)
 }
 
-func (e *entry) check() error {
-	if len(validation.IsDNS1123Label(e.Name)) > 0 {
+func checkName(name string) error {
+	if len(validation.IsDNS1123Label(name)) > 0 {
 		return errors.New("name: must be a DNS label: lower-case letters, digits and dashes, at most 63")
 	}
-	if n := len(e.Token); n < minToken || n > maxToken {
+	return nil
+}
+
+func checkToken(token string) error {
+	if n := len(token); n < minToken || n > maxToken {
 		return fmt.Errorf("token: %d characters, but must have %d to %d", n, minToken, maxToken)
 	}
-	if strings.ContainsFunc(e.Token, func(c rune) bool { return c <= ' ' || c > '~' }) {
+	if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return errors.New("token: must contain only visible ASCII characters")
 	}
+	return nil
+}
+
+func (e *entry) checkScope() error {
 	if e.Namespaces.given && len(e.Namespaces.value) == 0 {
 		return errors.New("namespaces: the list is empty; omit it to allow all namespaces, or remove the entry to allow none")
 	}

@@ -1,4 +1,5 @@
-// Package tokenlist is the format of the token file, which the operator reads and epx writes.
+// Package tokenlist is the format of the token file, which the operator reads and epx writes, and of
+// the teams file, whose tokens the operator derives.
 package tokenlist
 
 import (

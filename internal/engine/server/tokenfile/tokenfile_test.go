@@ -83,7 +83,7 @@ func TestParse(t *testing.T) {
 			"tokens:\n- name: a\n  token: " + secret + "\n   namespaces: [x]\n", "line 4: not valid YAML",
 		},
 		"a misspelt key": {
-			"tokens:\n- name: a\n  token: " + secret + "\n  namespace: [x]\n", "line 4: /tokens/0/?",
+			"tokens:\n- name: a\n  token: " + secret + "\n  namespacs: [x]\n", "line 4: /tokens/0/?",
 		},
 		"a bad second entry": {
 			"tokens:\n- {name: a, token: " + secret + "}\n\n- {name: b}\n", "line 4: tokens[1].token",
