@@ -48,6 +48,7 @@ type Site struct {
 	mu sync.Mutex
 	// requests has the paths of the requests, by the response that they have got.
 	requests map[string][]string
+	handlers map[string]http.HandlerFunc
 }
 
 // Start serves until the test ends.
@@ -57,7 +58,7 @@ func Start(t *testing.T) *Site {
 		t.Fatal("the site needs isolated.Rerun")
 	}
 
-	s := &Site{Dir: t.TempDir(), requests: map[string][]string{}}
+	s := &Site{Dir: t.TempDir(), requests: map[string][]string{}, handlers: map[string]http.HandlerFunc{}}
 	names := []string{"site.test", "own.test", "test"}
 	hosts := s.Write(t, "hosts", "127.0.0.1 localhost\n"+Address+" "+strings.Join(names, " ")+"\n")
 	const setUp = `chmod 755 "$1" "$1/.." && mount --bind "$2" /etc/hosts &&
@@ -103,6 +104,13 @@ func (s *Site) Write(t *testing.T, name, content string) string {
 	return path
 }
 
+// Handle replaces the response for one path, on all ports. Paths still lists its requests.
+func (s *Site) Handle(path string, handler http.HandlerFunc) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.handlers[path] = handler
+}
+
 func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 	way := "direct"
 	if servers.ExitOf(r) == Exit {
@@ -111,7 +119,13 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 
 	s.mu.Lock()
 	s.requests[way] = append(s.requests[way], r.URL.Path)
+	handler := s.handlers[r.URL.Path]
 	s.mu.Unlock()
+
+	if handler != nil {
+		handler(w, r)
+		return
+	}
 	_, _ = io.WriteString(w, way+"\n")
 }
 

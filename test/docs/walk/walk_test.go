@@ -102,9 +102,8 @@ func destroyLeftovers(t *testing.T, root, temporary string) {
 	}
 }
 
-// readerEnvironment skips the test outside make test-docs. It returns the repository's directory,
-// and the environment in which a reader runs the commands.
-func readerEnvironment(t *testing.T) (root string, env []string) {
+// repositoryRoot skips the test outside make test-docs, and otherwise returns the repository's directory.
+func repositoryRoot(t *testing.T) string {
 	t.Helper()
 	if os.Getenv("WALK") != "1" {
 		t.Skip("WALK is not 1: make test-docs follows the pages")
@@ -114,6 +113,14 @@ func readerEnvironment(t *testing.T) (root string, env []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return root
+}
+
+// readerEnvironment is like repositoryRoot, and also returns the environment in which a reader runs
+// the commands.
+func readerEnvironment(t *testing.T) (root string, env []string) {
+	t.Helper()
+	root = repositoryRoot(t)
 
 	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
 	if err != nil {
