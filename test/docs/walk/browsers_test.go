@@ -32,7 +32,16 @@ unset HTTPS_PROXY https_proxy HTTP_PROXY http_proxy ALL_PROXY all_proxy
 exec '%s' --disable-gpu --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' "$@"
 `
 
-// onlyLocalSites makes the gateway refuse all other hosts, so that Chromium's own requests do not
+// localFirefox is a script that starts the real browser, and lets it resolve no name.
+const localFirefox = `#!/bin/sh
+for argument; do
+  [ "$previous" != --profile ] || printf '\nuser_pref("network.dns.disabled", true);\n' >>"$argument/user.js"
+  previous=$argument
+done
+exec '%s' "$@"
+`
+
+// onlyLocalSites makes the gateway refuse all other hosts, so that a browser's own requests do not
 // leave this machine.
 const onlyLocalSites = `{ echo ---; epx create site others --host '*' --refuse all --dry-run; } >>chromium.yaml &&
   until epx run -- curl -si --noproxy '' "$ORIGIN" | grep refused_by_site_rule; do :; done`
@@ -67,12 +76,15 @@ func (w browserWalk) take(t *testing.T, heading string) []step {
 // tells contexts apart.
 func TestBrowserGuide(t *testing.T) {
 	root, env := readerEnvironment(t)
-	require(t, "chromium", "chromedriver", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/selenium/__init__.py")
+	require(t, "chromium", "chromedriver", "firefox-esr", "certutil", "node", "npm", "ps", python,
+		"/usr/lib/python3/dist-packages/selenium/__init__.py")
 
 	clients := installClients(t)
-	chromium, _ := exec.LookPath("chromium")
-	if err := os.WriteFile(filepath.Join(clients.dir, "chromium"), fmt.Appendf(nil, localChromium, chromium), 0o755); err != nil {
-		t.Fatal(err)
+	for name, script := range map[string]string{"chromium": localChromium, "firefox-esr": localFirefox} {
+		browser, _ := exec.LookPath(name)
+		if err := os.WriteFile(filepath.Join(clients.dir, name), fmt.Appendf(nil, script, browser), 0o755); err != nil {
+			t.Fatal(err)
+		}
 	}
 	t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
 
@@ -84,7 +96,7 @@ func TestBrowserGuide(t *testing.T) {
 	w.run(t, step{command: onlyLocalSites})
 	w.run(t, w.take(t, "A session for each context")...)
 
-	for _, heading := range []string{"Playwright", "Puppeteer", "Selenium", "Crawlee"} {
+	for _, heading := range []string{"Playwright", "Puppeteer", "Selenium", "Crawlee", "Firefox"} {
 		steps := w.take(t, heading)
 		w.run(t, steps[0]) // This saves the script, which later tests need too.
 		t.Run(heading, func(t *testing.T) {
