@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/publicsite"
 )
@@ -39,9 +40,7 @@ type catchRig struct{ *publicsite.Site }
 // newCatchRig returns false in the process that has run the test again in its own namespaces.
 func newCatchRig(t *testing.T) (r catchRig, isInside bool) {
 	if !isolated.Inside() {
-		if _, err := exec.LookPath("setpriv"); err != nil {
-			t.Skip("needs setpriv, to run a command as another user")
-		}
+		installed.Need(t, "setpriv")
 		t.Parallel()
 		isolated.Rerun(t)
 		return r, false

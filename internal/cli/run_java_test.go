@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -27,9 +28,7 @@ public class Crawl {
 
 func TestRunJava_TrustsTheGatewayAndTheCAInItsOwnStore(t *testing.T) {
 	tier.Standard(t)
-	if _, err := exec.LookPath("javac"); err != nil {
-		t.Skip("no JDK is installed")
-	}
+	installed.Need(t, "javac")
 	t.Parallel()
 
 	respond := func(http.ResponseWriter, *http.Request) {}

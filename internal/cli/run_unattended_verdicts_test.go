@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -324,9 +324,7 @@ func pageWith(html string) http.HandlerFunc {
 
 func TestRunUnattended_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
 	tier.Full(t, "it starts Chromium many times")
-	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("chromium is not installed; run hack/install docs")
-	}
+	installed.Need(t, "chromium")
 
 	var scripts strings.Builder
 	for n := range 40 {

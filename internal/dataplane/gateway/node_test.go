@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -53,9 +54,7 @@ func (w *web) startHoldingInspector() (inspector, holdingClock) {
 
 func TestHandshake_NodeGetsItsReplyOnlyAfterItHasAcceptedTheSocket(t *testing.T) {
 	tier.Standard(t)
-	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip("node is not installed")
-	}
+	installed.Need(t, "node")
 
 	t.Parallel()
 	for _, parameters := range []string{",inspect", ",mirror"} {

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -234,9 +235,7 @@ func TestChromiumArgs_LeaveAPageNoWayAroundTheProxy(t *testing.T) {
 
 	for _, browser := range []string{"chromium", "chromium-headless-shell"} {
 		t.Run(browser, func(t *testing.T) {
-			if _, err := exec.LookPath(browser); err != nil {
-				t.Skip(browser, "is not installed; run hack/install docs")
-			}
+			installed.Need(t, browser)
 
 			isWebRTCQuery := func(leak string) bool {
 				return leak == "DNS query for candidate.test." || leak == "DNS query for turn-tcp.test."

@@ -6,14 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/installed"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestJava_TheJVMReadsTheOptionsAsMeant(t *testing.T) {
 	tier.Standard(t)
-	if _, err := exec.LookPath("java"); err != nil {
-		t.Skip("java is not installed")
-	}
+	installed.Need(t, "java")
 
 	const store = `/a home/it's "here".p12`
 	variables := Java{
