@@ -323,12 +323,12 @@ else
 	hack/tool -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
 	hack/tool -n kustomize >/dev/null
-	for image in squid target; do $(GO) run ./hack/image $$image -o $(E2E)/$$image.tar; done
+	for image in squid curl target; do $(GO) run ./hack/image $$image -o $(E2E)/$$image.tar; done
 	$(GO) run ./hack/image operator -version e2e -o $(E2E)/operator.tar
 	GO=$(GO) test/upgrade/build $(E2E)/released manifests crawler image
 	E2E_OPERATOR_IMAGE=egress-proxies-operator:e2e E2E_SQUID_IMAGE=egress-proxies-squid:e2e E2E_TARGET_IMAGE=egress-proxies-target:e2e E2E_DIRECT=1 \
-	  E2E_RELEASED=$(CURDIR)/$(E2E)/released \
-	  $(GO) run ./hack/cluster -logs $(E2E)/logs $(patsubst %,-image $(E2E)/%.tar,operator released/operator squid target) -- test/e2e/kubernetes/run
+	  E2E_CURL_IMAGE=egress-proxies-curl:e2e E2E_RELEASED=$(CURDIR)/$(E2E)/released \
+	  $(GO) run ./hack/cluster -logs $(E2E)/logs $(patsubst %,-image $(E2E)/%.tar,operator released/operator squid curl target) -- test/e2e/kubernetes/run
 endif
 
 # This boots guests on a temporary libvirt.

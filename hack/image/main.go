@@ -7,6 +7,7 @@
 //	go run ./hack/image programs -o FOLDER [-arch ARCH] [-version V] [-revision R] [-date D] [-ca FILE]
 //	go run ./hack/image pause -o FILE [-arch ARCH]
 //	go run ./hack/image squid -o FILE
+//	go run ./hack/image curl -o FILE
 //	go run ./hack/image target -o FILE [-arch ARCH]
 //
 // Images use the format of `docker save`, which `docker load`, `kind load image-archive` and `ctr
@@ -15,8 +16,8 @@
 //
 // The all-in-one image runs epx up. The subcommand "programs" writes this project's files from the
 // operator image to a directory: the binaries, their licence notices and the bill of materials. The
-// images pause, squid and target are for test clusters. The squid image is built from the package
-// installed on this host.
+// images pause, squid, curl and target are for test clusters. The squid and curl images are built
+// from the packages installed on this host.
 package main
 
 import (
@@ -36,7 +37,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/image/layer"
 )
 
-const known = "operator, operator-index, all-in-one, all-in-one-index, programs, pause, squid or target"
+const known = "operator, operator-index, all-in-one, all-in-one-index, programs, pause, squid, curl or target"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -108,6 +109,10 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	case "squid":
 		write = func() (string, error) {
 			return save(*out, images.SquidName, func() (v1.Image, error) { return images.Squid(ctx) })
+		}
+	case "curl":
+		write = func() (string, error) {
+			return save(*out, images.CurlName, func() (v1.Image, error) { return images.Curl(ctx) })
 		}
 	default:
 		return fmt.Errorf("no image %q: %s", args[0], known)

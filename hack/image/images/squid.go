@@ -31,22 +31,8 @@ func squidPrograms() []string {
 // Kerberos and Samba.
 func Squid(ctx context.Context) (v1.Image, error) {
 	t := tree{}
-	for _, p := range squidPrograms() {
-		if err := t.add(p); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%w: the image is made from the package squid of Debian or Ubuntu on this host", err)
-		} else if err != nil {
-			return nil, err
-		}
-
-		libraries, err := ldd(ctx, p)
-		if err != nil {
-			return nil, err
-		}
-		for _, l := range libraries {
-			if err := t.add(l); err != nil {
-				return nil, err
-			}
-		}
+	if err := t.addPrograms(ctx, "squid", squidPrograms()...); err != nil {
+		return nil, err
 	}
 
 	// From /etc/squid, take only the style sheet of the error pages. The rest is this host's
@@ -79,6 +65,28 @@ func Squid(ctx context.Context) (v1.Image, error) {
 		Arch: runtime.GOARCH, User: squidUser, Entrypoint: []string{"/usr/sbin/squid", "-N"},
 		Env: []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
 	}, l)
+}
+
+// addPrograms adds programs of this host with their libraries. debianPackage is for the error.
+func (t tree) addPrograms(ctx context.Context, debianPackage string, programs ...string) error {
+	for _, p := range programs {
+		if err := t.add(p); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%w: the image is made from the package %s of Debian or Ubuntu on this host", err, debianPackage)
+		} else if err != nil {
+			return err
+		}
+
+		libraries, err := ldd(ctx, p)
+		if err != nil {
+			return err
+		}
+		for _, l := range libraries {
+			if err := t.add(l); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // ldd returns the shared libraries of a program, the loader included.

@@ -25,7 +25,7 @@ import (
 )
 
 // settings come from environment variables.
-type settings struct{ kubeconfig, operator, squid, target string }
+type settings struct{ kubeconfig, operator, squid, curl, target string }
 
 // cluster is the cluster under test, with what is installed in it once for all tests.
 type cluster struct {
@@ -79,10 +79,11 @@ func run(m *testing.M) (code int) {
 func connect(ctx context.Context) (*cluster, error) {
 	c := &cluster{system: operatorNamespace, settings: settings{
 		kubeconfig: os.Getenv("KUBECONFIG"), operator: os.Getenv("E2E_OPERATOR_IMAGE"),
-		squid: os.Getenv("E2E_SQUID_IMAGE"), target: os.Getenv("E2E_TARGET_IMAGE"),
+		squid: os.Getenv("E2E_SQUID_IMAGE"), curl: os.Getenv("E2E_CURL_IMAGE"), target: os.Getenv("E2E_TARGET_IMAGE"),
 	}}
 	for name, value := range map[string]string{
-		"KUBECONFIG": c.kubeconfig, "E2E_OPERATOR_IMAGE": c.operator, "E2E_SQUID_IMAGE": c.squid, "E2E_TARGET_IMAGE": c.target,
+		"KUBECONFIG": c.kubeconfig, "E2E_OPERATOR_IMAGE": c.operator, "E2E_SQUID_IMAGE": c.squid,
+		"E2E_CURL_IMAGE": c.curl, "E2E_TARGET_IMAGE": c.target,
 	} {
 		if value == "" {
 			return nil, fmt.Errorf("%s is not set", name)

@@ -1,6 +1,6 @@
 // Command target is a website for tests in a cluster. It serves HTTP on port 8080, and HTTPS with a
-// self-signed certificate on port 8443. It returns 204 for /probe, and the client's address and
-// request headers as JSON for any other path.
+// self-signed certificate for its addresses on port 8443. It returns 204 for /probe, and the client's
+// address and request headers as JSON for any other path.
 package main
 
 import (
@@ -35,7 +35,18 @@ func main() {
 }
 
 func serve(ctx context.Context) error {
-	certificate, key, err := cert.GenerateSelfSignedCertKey("target.test", nil, nil)
+	addresses, err := net.InterfaceAddrs()
+	if err != nil {
+		return err
+	}
+	var own []net.IP
+	for _, a := range addresses {
+		if network, ok := a.(*net.IPNet); ok {
+			own = append(own, network.IP)
+		}
+	}
+
+	certificate, key, err := cert.GenerateSelfSignedCertKey("target.test", own, nil)
 	if err != nil {
 		return err
 	}
