@@ -66,6 +66,10 @@ func TestCatch_TheSiteSeesNoDirectRequest(t *testing.T) {
 			script: `epx run $LIST --inspect -- program get http://site.test:8080/ https://site.test:8443/ http://site.test:9080/`,
 			output: "proxied proxied proxied",
 		},
+		"a Pod under containerd 1.6": {
+			script: asNobody + ` program under-filter refuse pidfd_getfd,process_vm_readv epx run $LIST -- program get http://site.test/`,
+			output: "proxied",
+		},
 		"a service of systemd": {
 			script: `program under-filter kill pidfd_getfd,sched_setattr epx run $LIST -- program get http://site.test/`, output: "proxied",
 		},

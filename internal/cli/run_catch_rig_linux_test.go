@@ -116,7 +116,8 @@ func TestProgram(t *testing.T) {
 func execUnderFilter(args []string) error {
 	numbers := map[string]uint32{
 		"pidfd_getfd": unix.SYS_PIDFD_GETFD, "seccomp": unix.SYS_SECCOMP, "sched_setattr": unix.SYS_SCHED_SETATTR,
-		"acct": unix.SYS_ACCT,
+		"process_vm_readv": unix.SYS_PROCESS_VM_READV,
+		"acct":             unix.SYS_ACCT,
 	}
 	action := map[string]uint32{
 		"refuse": unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM), "kill": unix.SECCOMP_RET_KILL_PROCESS,

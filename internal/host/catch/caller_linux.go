@@ -31,10 +31,7 @@ func (c call) destination() (netip.AddrPort, error) {
 		return netip.AddrPort{}, nil
 	}
 
-	local := unix.Iovec{Base: &raw[0]}
-	local.SetLen(len(raw))
-	remote := unix.RemoteIovec{Base: uintptr(c.address), Len: len(raw)}
-	if _, err := unix.ProcessVMReadv(int(c.thread), []unix.Iovec{local}, []unix.RemoteIovec{remote}, 0); err != nil {
+	if err := c.readAddress(raw); err != nil {
 		return netip.AddrPort{}, err
 	}
 
@@ -45,6 +42,30 @@ func (c call) destination() (netip.AddrPort, error) {
 		return netip.AddrPortFrom(netip.AddrFrom16([16]byte(raw[8:])), port), nil
 	}
 	return netip.AddrPort{}, nil
+}
+
+// readAddress fills raw from the caller's memory. It fails with EFAULT for a bad pointer.
+func (c call) readAddress(raw []byte) error {
+	local := unix.Iovec{Base: &raw[0]}
+	local.SetLen(len(raw))
+	remote := unix.RemoteIovec{Base: uintptr(c.address), Len: len(raw)}
+	_, err := unix.ProcessVMReadv(int(c.thread), []unix.Iovec{local}, []unix.RemoteIovec{remote}, 0)
+	if !errors.Is(err, unix.EPERM) {
+		return err
+	}
+
+	// The default seccomp profile of containerd 1.6 refuses that call. The file needs the same
+	// permission on the process, but no unusual call.
+	memory, err := os.Open(fmt.Sprintf("/proc/%d/mem", c.thread))
+	if err != nil {
+		return err
+	}
+	defer memory.Close() //nolint:errcheck // only read
+
+	if _, err := memory.ReadAt(raw, int64(c.address)); err != nil { //nolint:gosec // a negative offset fails too
+		return unix.EFAULT
+	}
+	return nil
 }
 
 // protocol returns the kernel's name for the socket's protocol, such as TCP, MPTCPv6 or UDP.
