@@ -193,7 +193,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	a.events = rejection.NewRecorder(eventlimit.New(a.mgr.GetEventRecorder("egress-proxies-operator"),
 		eventlimit.Options{Clock: a.clock, Metrics: m}), a.clock)
 	var refresh func()
-	if err := a.buildProviders(ctx, file, m, &refresh); err != nil {
+	if err := a.buildProviders(ctx, &file, m, &refresh); err != nil {
 		return err
 	}
 	if a.synced, err = a.addCore(ctx, m); err != nil {
@@ -205,7 +205,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 		return err
 	}
 
-	monitor, err := a.monitor(reloading.Problem)
+	monitor, err := a.monitor(reloading.Reloader)
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,8 @@ import (
 type providersFile struct {
 	data    []byte
 	entries []registry.Entry
+	// skipped is set once the providers have been built.
+	skipped registry.Skipped
 }
 
 func readProviders(path string, types []string) (f providersFile, err error) {
@@ -30,22 +32,24 @@ func readProviders(path string, types []string) (f providersFile, err error) {
 		}
 		return f, fmt.Errorf("--providers-config: %w", err)
 	}
-	if f.entries, err = registry.Parse(f.data, types); err != nil {
+	if f.entries, err = registry.ParseLeniently(f.data, types); err != nil {
 		return f, fmt.Errorf("%s:\n%w", path, err)
 	}
 	return f, nil
 }
 
-// buildProviders constructs the providers that the file configures. *breakerChanged is called when
-// a provider's circuit breaker opens or closes, because the provider's published health is then out
-// of date. The caller sets *breakerChanged before any component runs.
+// buildProviders constructs the providers that the file configures. It skips invalid ones, because a
+// mistake that a reload has survived must not take the API away at the next restart.
+//
+// *breakerChanged is called when a provider's circuit breaker opens or closes, because the provider's
+// published health is then out of date. The caller sets *breakerChanged before any component runs.
 func (a *app) buildProviders(
-	ctx context.Context, file providersFile, m *metrics.Metrics, breakerChanged *func(),
+	ctx context.Context, file *providersFile, m *metrics.Metrics, breakerChanged *func(),
 ) (err error) {
 	opened := instrument.OnOpen(func(name, _ string) { a.core.Requeuer.Requeue(name); (*breakerChanged)() })
 	shut := instrument.OnShut(func(string) { (*breakerChanged)() })
 	refused := instrument.OnRefusal(m)
-	a.providers, err = registry.Build(ctx, file.entries, a.o.factories(), registry.BuildOptions{
+	a.providers, file.skipped, err = registry.BuildUsable(ctx, file.entries, a.o.factories(), registry.BuildOptions{
 		Owner:  a.owner,
 		Window: provider.Window{Clock: a.clock, CallTimeout: a.o.callTimeout, Skew: a.o.skewAllowance},
 		Timers: a.clock,
@@ -57,6 +61,10 @@ func (a *app) buildProviders(
 			return Decorate(name, p, a.clock, m, opened, shut, refused)
 		},
 	})
+	if err == nil && file.skipped.Err != nil && a.o.installationsFile != "" {
+		// Only epx up sets that file. It shows the error to the user who is waiting for the start.
+		err = errors.Join(file.skipped.Err, a.providers.Close())
+	}
 	if err != nil {
 		return fmt.Errorf("%s:\n%w", a.o.providersConfig, err)
 	}
@@ -79,7 +87,7 @@ func (a *app) reloader(file providersFile, m *metrics.Metrics) (*providerReloade
 	use := reload.InUse{Live: a.mgr.GetAPIReader(), Namespace: a.o.namespace, Timeout: a.o.callTimeout}
 	r := &providerReloader{}
 	r.Reloader = reload.New(reload.Options{
-		Path: a.o.providersConfig, Known: file.data, Types: registry.Types(a.o.factories()),
+		Path: a.o.providersConfig, Known: file.data, Skipped: file.skipped, Types: registry.Types(a.o.factories()),
 		Registry: a.providers, InUse: use.IDs,
 		Clock: a.clock, Log: a.mgr.GetLogger().WithName("providers"), Metrics: recorder,
 		OnReload: func(c reload.Changes) {

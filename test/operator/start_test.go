@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -53,17 +54,14 @@ func TestBadConfigurationEndsTheStartWithOneClearMessage(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	writeCertificate(t, dir)
-	const local = "providers:\n- name: a\n  type: local\n  local:\n    stateDir: /nonexistent/x\n"
 	key, certFlag := "--discovery-tls-key-file="+dir+"/tls.key", "--discovery-tls-cert-file="+dir
 
 	for name, c := range map[string]struct {
 		providers       string
 		env, args, want []string
 	}{
-		"an unknown type":        {"providers:\n- name: a\n  type: cloud9\n", nil, nil, []string{"cloud9", "line 3", "local"}},
-		"an unknown key":         {local + "    colour: red\n", nil, nil, []string{"colour", "line 6"}},
+		"a misspelt list":        {"provider: []", nil, nil, []string{"line 1", "`providers: []`"}},
 		"not YAML":               {"providers: [", nil, nil, []string{"line"}},
-		"an empty pool":          {local, nil, nil, []string{"pool", `"a"`}},
 		"a bad flag":             {noProviders, nil, []string{"--health-workers=0"}, []string{"--health-workers=0", "1 to 10000"}},
 		"no token":               {noProviders, []string{"DISCOVERY_TOKEN="}, []string{"--require-auth"}, []string{"no token is set"}},
 		"a missing certificate":  {noProviders, nil, []string{certFlag + "/missing.crt", key}, []string{certFlag + "/missing.crt"}},
@@ -86,4 +84,60 @@ func TestBadConfigurationEndsTheStartWithOneClearMessage(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestAnInvalidProviderIsSkippedAtTheStart restarts the operator with mistakes that a reload would
+// have survived.
+func TestAnInvalidProviderIsSkippedAtTheStart(t *testing.T) {
+	t.Parallel()
+	x := newCloudOnHost(t, 161)
+	cloud, spare := x.entry("cloud", "project-a", ""), x.entry("spare", "project-b", "")
+	p := x.start()
+	x.add("used", x.vm("cloud"), attribute("name", "used"))
+	x.allReady()
+
+	// The Proxy asks for a replacement, which only its own provider may carry out.
+	fatal(t, p.stop(t))
+	x.annotate("used", v1alpha1.AnnotationReplace, "now")
+	calls := x.calls()
+
+	for i, c := range []struct{ entry, want string }{
+		{cloud + "    projekt: project-a\n", "projekt"},
+		{cloud + "  maxInstanzes: 1\n", "maxInstanzes"},
+		{cloud + cloud, "is already used"},
+	} {
+		if i > 0 {
+			fatal(t, p.stop(t))
+		}
+		x.publish(providersOf(c.entry, spare))
+		p = x.start()
+
+		eventually.True(t, "the report of "+c.want, func() bool {
+			got := x.accepted("cloud")
+			return strings.HasPrefix(got, "False InvalidConfiguration: ") && strings.Contains(got, c.want) &&
+				strings.HasPrefix(x.health("cloud", v1alpha1.ConditionReady), "False InvalidConfiguration: ")
+		})
+		eventually.True(t, "a lease of the skipped provider's proxy", func() bool {
+			return p.crawler(t, testToken).lease("", `{"selector":{"name":"used"},"ttlSeconds":1}`).status == http.StatusCreated
+		})
+		if got := sample(scrape(p.metrics), "proxy_operator_provider_config_last_reload_successful"); got != "0" {
+			t.Errorf("with %s, the metric of the last reload is %q", c.want, got)
+		}
+		if !strings.Contains(p.log.String(), c.want) {
+			t.Errorf("the log does not mention %s", c.want)
+		}
+	}
+
+	eventually.True(t, "the Proxy shown as unmanaged", func() bool { return strings.Contains(x.provisioned("used"), "unmanaged") })
+	x.add("other", x.vm("spare"))
+	eventually.True(t, "an instance of the valid provider", func() bool { return x.ready("other") })
+	if got := x.calls(); got != calls+1 {
+		t.Errorf("%d calls have changed something, want only the creation", got-calls)
+	}
+
+	x.publish(providersOf(cloud, spare))
+	eventually.True(t, "the corrected provider at work", func() bool {
+		return strings.HasPrefix(x.accepted("cloud"), "True ") && x.calls() > calls+1 &&
+			strings.HasPrefix(x.health("cloud", v1alpha1.ConditionReady), "True ")
+	})
 }

@@ -31,6 +31,14 @@ func (r *Reloader) Problem(entry string) string {
 	return r.refused[entry]
 }
 
+// Skipped returns the types of the providers that were skipped at the start and have been neither
+// activated nor removed since, by name. It does not block.
+func (r *Reloader) Skipped() map[string]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.skipped)
+}
+
 // set replaces the recorded problems. It returns the providers that have a new or changed problem,
 // and whether anything has changed at all.
 func (r *Reloader) set(problem string, refused map[string]string) (news []string, differs bool) {
@@ -45,6 +53,9 @@ func (r *Reloader) set(problem string, refused map[string]string) (news []string
 
 	differs = len(news) > 0 || len(refused) != len(r.refused) || problem != r.problem
 	r.problem, r.refused = problem, refused
+	if problem == "" {
+		maps.DeleteFunc(r.skipped, func(name, _ string) bool { return refused[name] == "" })
+	}
 	return news, differs
 }
 

@@ -3,6 +3,7 @@ package reload
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -57,12 +58,14 @@ type Changes struct {
 // Empty reports whether nothing has changed.
 func (c Changes) Empty() bool { return len(c.Added)+len(c.Changed)+len(c.Removed) == 0 }
 
-// Options configure a Reloader. All fields except Retry and Settle are required.
+// Options configure a Reloader. All fields except Skipped, Retry and Settle are required.
 type Options struct {
 	// Path is the path of the providers file.
 	Path string
 	// Known is the content of the providers file that is already active.
 	Known []byte
+	// Skipped describes the providers in Known that are not active.
+	Skipped registry.Skipped
 	// Types are the known types of providers.
 	Types    []string
 	Registry Registry
@@ -88,6 +91,8 @@ type Reloader struct {
 	problem string
 	// refused says, by provider name, why that provider's change was refused.
 	refused map[string]string
+	// skipped has the types of the providers that have been waiting since the start, by name.
+	skipped map[string]string
 }
 
 // New returns a reloader; it does nothing before Start.
@@ -98,7 +103,14 @@ func New(o Options) *Reloader {
 	if o.Settle == 0 {
 		o.Settle = DefaultSettle
 	}
-	return &Reloader{o: o}
+
+	r := &Reloader{o: o, skipped: maps.Clone(o.Skipped.Types)}
+	if o.Skipped.Err != nil {
+		r.problem = problemOf(Invalid, o.Skipped.Err)
+		o.Log.Error(errors.New(r.problem), "starting without the providers that are invalid; their instances are left alone", "file", o.Path)
+		o.Metrics.Reloaded(Invalid, 0, o.Clock.Now())
+	}
+	return r
 }
 
 // NeedLeaderElection is false, so that standbys reload the file too.
@@ -143,8 +155,16 @@ func (r *Reloader) Start(ctx context.Context) error {
 func (r *Reloader) follow(ctx context.Context, news <-chan content) {
 	// pending holds all provider configurations from the file while some of them wait for a retry.
 	var pending []registry.Entry
-	var again <-chan time.Time
+	if r.o.Skipped.Err != nil {
+		pending, _ = registry.ParseLeniently(r.o.Known, r.o.Types) // The start has parsed the same content.
+	}
+
 	for {
+		var again <-chan time.Time
+		if pending != nil {
+			again = r.o.Clock.After(r.o.Retry)
+		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -152,11 +172,6 @@ func (r *Reloader) follow(ctx context.Context, news <-chan content) {
 			pending = r.take(ctx, c)
 		case <-again:
 			pending = r.apply(ctx, pending, true)
-		}
-
-		again = nil
-		if pending != nil {
-			again = r.o.Clock.After(r.o.Retry)
 		}
 	}
 }

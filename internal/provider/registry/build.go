@@ -40,8 +40,28 @@ type BuildOptions struct {
 // Build constructs a provider for each of the entries. If any construction fails, it closes the
 // providers that it has constructed, and returns all errors joined.
 func Build(ctx context.Context, entries []Entry, factories map[string]Factory, opts BuildOptions) (*Registry, error) {
+	r, skipped, err := BuildUsable(ctx, entries, factories, opts)
+	if err == nil && skipped.Err != nil {
+		return nil, errors.Join(skipped.Err, r.Close())
+	}
+	return r, err
+}
+
+// Skipped describes the providers that BuildUsable has left out.
+type Skipped struct {
+	// Types has the type of each skipped provider with a valid name, or "" if the type is not known.
+	Types map[string]string
+	// Err joins the problems of all skipped providers. It is nil if there are none.
+	Err error
+}
+
+// BuildUsable is like Build, but leaves out the providers that cannot be constructed. It fails only
+// if opts is invalid.
+func BuildUsable(
+	ctx context.Context, entries []Entry, factories map[string]Factory, opts BuildOptions,
+) (*Registry, Skipped, error) {
 	if err := opts.Owner.Validate(); err != nil {
-		return nil, err
+		return nil, Skipped{}, err
 	}
 	if opts.Timers == nil {
 		opts.Timers = clock.RealClock{}
@@ -49,11 +69,26 @@ func Build(ctx context.Context, entries []Entry, factories map[string]Factory, o
 
 	r := &Registry{factories: factories, opts: opts, gone: map[string]gone{}, stop: make(chan struct{})}
 	set, err := r.buildAll(ctx, entries)
-	r.handles.Store(&set)
-	if err != nil {
-		return nil, errors.Join(err, r.Close())
+	skipped := Skipped{Types: map[string]string{}, Err: err}
+	for _, e := range entries {
+		h, built := set[e.Name]
+		if built && len(e.problems) == 0 || !label.MatchString(e.Name) {
+			continue
+		}
+		if built {
+			// The name is repeated, and either entry could be the one that owns the instances.
+			r.discard(ctx, h)
+			delete(set, e.Name)
+		}
+
+		skipped.Types[e.Name] = ""
+		if factories[e.Type] != nil {
+			skipped.Types[e.Name] = e.Type
+		}
 	}
-	return r, nil
+
+	r.handles.Store(&set)
+	return r, skipped, nil
 }
 
 // buildAll constructs a provider for each entry. It continues after a failure, and returns all
@@ -72,6 +107,10 @@ func (r *Registry) buildAll(ctx context.Context, entries []Entry) (map[string]Ha
 }
 
 func build(ctx context.Context, e Entry, factories map[string]Factory, opts BuildOptions) (Handle, error) {
+	if err := e.problems.err(); err != nil {
+		return Handle{}, err
+	}
+
 	factory, ok := factories[e.Type]
 	if !ok {
 		return Handle{}, fmt.Errorf("provider %q: no factory for type %q", e.Name, e.Type)

@@ -31,6 +31,8 @@ type Entry struct {
 
 	block     *block
 	canonical []byte
+	// problems says why no provider can be built from the entry.
+	problems problems
 }
 
 // Block returns the type-specific part of the provider's configuration.
@@ -56,9 +58,32 @@ func Load(path string, types []string) ([]Entry, error) {
 // known types. The error joins every problem found, each a *Problem; entries are returned only when
 // there is none.
 func Parse(data []byte, types []string) ([]Entry, error) {
+	entries, ps := parse(data, types)
+	for _, e := range entries {
+		ps = append(ps, e.problems...)
+	}
+
+	if err := ps.err(); err != nil {
+		return nil, err
+	}
+	return entries, nil
+}
+
+// ParseLeniently is like Parse, but fails only for a problem outside the entries. It also returns
+// the invalid entries, whose problems are reported when they are built.
+func ParseLeniently(data []byte, types []string) ([]Entry, error) {
+	entries, ps := parse(data, types)
+	if len(ps) > 0 {
+		return Parse(data, types)
+	}
+	return entries, nil
+}
+
+// parse returns all entries, and the problems that belong to none of them.
+func parse(data []byte, types []string) ([]Entry, problems) {
 	root, ps := document(data)
 	if root == nil {
-		return nil, ps.err()
+		return nil, ps
 	}
 
 	var file struct {
@@ -67,31 +92,26 @@ func Parse(data []byte, types []string) ([]Entry, error) {
 	d := decoder{ps: ps}
 	if root.Kind != yaml.MappingNode {
 		d.fail(root, "", "want `providers:` with a list of entries")
-		return nil, d.ps.err()
+		return nil, d.ps
 	}
 
 	if providers := child(root, "providers"); providers == nil || isNull(providers) {
 		d.fail(root, "providers", "the key is missing or empty; write `providers: []` for no providers")
 	}
 	d.structure(root, addressable(&file), "")
-	p := parser{types: types, names: map[string]int{}, problems: d.ps}
+	p := parser{types: types, names: map[string]int{}}
 	entries := make([]Entry, 0, len(file.Providers))
 	for i, n := range file.Providers {
 		if n.Node != nil { // The decoder has already reported a null item.
 			entries = append(entries, p.entry(i, n.Node))
 		}
 	}
-
-	if err := p.problems.err(); err != nil {
-		return nil, err
-	}
-	return entries, nil
+	return entries, d.ps
 }
 
 type parser struct {
-	types    []string
-	names    map[string]int
-	problems problems
+	types []string
+	names map[string]int
 }
 
 var label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
@@ -110,7 +130,7 @@ func (p *parser) entry(i int, n *yaml.Node) Entry {
 	d := decoder{entry: index("providers", i), siblings: p.types}
 	if n.Kind != yaml.MappingNode {
 		d.fail(n, "", "want a mapping with at least name and type")
-		p.problems = append(p.problems, d.ps...)
+		e.problems = d.ps
 		return e
 	}
 
@@ -153,7 +173,7 @@ func (p *parser) entry(i int, n *yaml.Node) Entry {
 	if e.canonical, err = toJSON(n); err != nil {
 		d.fail(n, "", "cannot be written as JSON: %v", err)
 	}
-	p.problems = append(p.problems, d.ps...)
+	e.problems = d.ps
 	return e
 }
 

@@ -45,7 +45,7 @@ spec:
         severity: warning
       annotations:
         summary: The operator rejected all or part of the providers file.
-        description: A replica is still using the previous configuration. Its log names the error to fix.
+        description: A replica is still using the previous configuration, or has started without the invalid providers. Its log names the error to fix.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproviderconfigrefused
     - alert: EgressTokenFileRefused
       expr: min by (job) (proxy_operator_token_file_last_reload_successful) == 0
