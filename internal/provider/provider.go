@@ -252,6 +252,10 @@ type Instance struct {
 	// Left is set with StateFailed if the failed creation left resources behind that Delete has to
 	// remove.
 	Left bool
+	// OnlyLeftovers is set with StateTerminated if the proxy itself has been removed, and only parts
+	// remain that are worthless without it, such as a Pod's Secret. The operator deletes those without
+	// waiting for a replacement slot.
+	OnlyLeftovers bool
 }
 
 // Listing is the result of ListByTag.

@@ -111,6 +111,9 @@ func (ps *pass) act(ctx context.Context) outcome {
 	case stepReplace:
 		return ps.commitInSpan(spanReplace, ps.replace)
 	case stepReplaceDead:
+		if ps.inst.OnlyLeftovers {
+			return ps.removeLeftovers()
+		}
 		return ps.replaceDead("stopped")
 	case stepPoll:
 		if ps.overdue() {
@@ -293,7 +296,8 @@ func (ps *pass) reportOnly() outcome {
 	}
 }
 
-// discard deletes an instance that never served traffic, so that a new attempt can replace it.
+// discard deletes an instance that never served traffic or is already gone, so that a new attempt
+// can replace it.
 func (ps *pass) discard(why string) outcome {
 	ps.clearAddress()
 	if ps.blocked != nil {

@@ -213,3 +213,13 @@ func (ps *pass) replaceDead(dead string) outcome {
 		ps.withProviderMessage("the instance "+dead+"; it is being deleted and recreated"))
 	return ps.remove()
 }
+
+// removeLeftovers deletes what remains of an instance that is already gone. It takes no slot, because
+// the limit protects instances that could be inspected or started again. The loss counts as an early
+// death in the same case as in noteVanished.
+func (ps *pass) removeLeftovers() outcome {
+	if meta.IsStatusConditionTrue(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned) {
+		ps.noteDeath(false)
+	}
+	return ps.discard("was removed")
+}

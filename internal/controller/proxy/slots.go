@@ -126,5 +126,5 @@ func (ps *pass) stillStopped() bool {
 	inst, ok := ps.r.Observations.Seen(ps.p.Spec.Provider, ref.UID, ref.ID)
 	dead := inst.State == provider.StateStopped ||
 		inst.State == provider.StateTerminated || inst.State == provider.StateFailed
-	return ok && dead && inst.Marks.Attempt == ref.Attempt
+	return ok && dead && !inst.OnlyLeftovers && inst.Marks.Attempt == ref.Attempt
 }

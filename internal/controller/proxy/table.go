@@ -65,7 +65,7 @@ const (
 	// drains and deletes the old instance.
 	stepReplace step = "plan, take a rollout slot, drain, delete"
 	// stepReplaceDead waits for a replacement slot and deletes the dead instance. It backs off
-	// first if instances keep failing early.
+	// first if instances keep failing early. Mere leftovers of an instance need no slot.
 	stepReplaceDead step = "back off after early failures, take a recovery slot, delete"
 	// stepReportOnly leaves the instance alone, reports the problem in the status, and checks again
 	// later.

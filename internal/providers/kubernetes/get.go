@@ -65,9 +65,7 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 			// instance as not visible yet, because a repeated Create will add the Pod.
 			return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: nothingYet}, nil
 		case notOurs == nil:
-			inst := describe(&secret.ObjectMeta)
-			inst.State, inst.Message = ofRest(&secret.ObjectMeta), podGone
-			return &inst, nil
+			return new(ofRest(&secret.ObjectMeta)), nil
 		}
 	}
 
@@ -104,12 +102,14 @@ func (p *Provider) ofPod(pod *corev1.Pod) *provider.Instance {
 	return &inst
 }
 
-// ofRest returns the state of an instance whose Pod is gone but whose Secret, o, still exists.
-func ofRest(o *metav1.ObjectMeta) provider.State {
-	if o.DeletionTimestamp != nil {
-		return provider.StateDeleting
+// ofRest describes an instance whose Pod is gone but whose Secret, o, still exists.
+func ofRest(o *metav1.ObjectMeta) provider.Instance {
+	inst := describe(o)
+	inst.State, inst.Message = provider.StateDeleting, podGone
+	if o.DeletionTimestamp == nil {
+		inst.State, inst.OnlyLeftovers = provider.StateTerminated, true
 	}
-	return provider.StateTerminated
+	return inst
 }
 
 func describe(o *metav1.ObjectMeta) provider.Instance {

@@ -119,13 +119,13 @@ func (p *Provider) listed(inst provider.Instance) bool {
 // rest describes an instance for which a list found only the Secret. If the Secret is new, the Pod
 // may not have been created yet. If the Secret is old, the Pod is gone.
 func (p *Provider) rest(o *metav1.ObjectMeta) provider.Instance {
-	inst := describe(o)
 	// Once the Secret is older than the longest time that a Create can take, a missing Pod will
 	// never appear.
 	if age := (provider.Ref{RequestedAt: o.CreationTimestamp.Time}); p.window.Passed(age) {
-		inst.State, inst.Message = ofRest(o), podGone
-	} else {
-		inst.State, inst.Message = provider.StateProvisioning, nothingYet
+		return ofRest(o)
 	}
+
+	inst := describe(o)
+	inst.State, inst.Message = provider.StateProvisioning, nothingYet
 	return inst
 }
