@@ -26,6 +26,19 @@ spec:
         summary: More than 25% of proxies are Unhealthy.
         description: '{{ $value | humanizePercentage }} of all proxies are failing their probes and cannot be leased. Look for a shared provider or probe URL.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressmanyunhealthy
+    # The delay is the default --provisioning-timeout, in which the first proxies of a namespace may still be starting.
+    - alert: EgressNamespaceDown
+      expr: |
+        max by (job, namespace) (proxy_operator_namespace_proxies{state="failing"}) > 0
+        unless
+        max by (job, namespace) (proxy_operator_namespace_proxies{state="available"}) > 0
+      for: 15m
+      labels:
+        severity: critical
+      annotations:
+        summary: A namespace has no working proxy.
+        description: No proxy in the namespace {{ $labels.namespace }} is available, and {{ $value }} are failing. Their conditions give the reason.
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressnamespacedown
     - alert: EgressSharedCauseSuspected
       expr: max by (job) (proxy_operator_healthcheck_shared_causes) > 0
       for: 1m

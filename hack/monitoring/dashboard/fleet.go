@@ -13,6 +13,8 @@ func fleet() Row {
 			"Proxies whose Provisioned condition is not True.").stacked().linkTo("runbooks/README.md#egressproxiesnotprovisioned")),
 		wide(one("Managed Proxies without a provider", "short", `max(proxy_operator_proxies_unmanaged{@})`, "unmanaged",
 			"Their provider is not configured or does not allow their namespace. Their instances keep running but are not replaced or deleted.").linkTo("runbooks/README.md#egressproxiesunmanaged")),
+		wide(one("Proxies, by namespace", "short", `max by (namespace, state) (proxy_operator_namespace_proxies{@} and on (job, instance) proxy_operator_leader{@} == 1)`, "{{namespace}} {{state}}",
+			"Available and failing Proxies, as seen by the leader. Those that are cordoned, draining or being deleted are not counted.").linkTo("runbooks/README.md#egressnamespacedown")),
 	}}
 }
 

@@ -26,11 +26,18 @@ func missingDesc() *prometheus.Desc {
 		"Managed Proxies that are not provisioned, by Provisioned condition reason.", "reason")
 }
 
+func namespaceDesc() *prometheus.Desc {
+	return newDesc("namespace_proxies",
+		"Proxies of each namespace, by state: available or failing. Those that are cordoned, draining or being deleted are not counted.",
+		"namespace", "state")
+}
+
 // Describe implements prometheus.Collector.
 func (proxies) Describe(out chan<- *prometheus.Desc) {
 	out <- phaseDesc()
 	out <- withheldDesc()
 	out <- missingDesc()
+	out <- namespaceDesc()
 }
 
 // Collect implements prometheus.Collector.
@@ -43,7 +50,10 @@ func (p proxies) Collect(out chan<- prometheus.Metric) {
 	for _, why := range fleet.WithheldAll() {
 		withheld[labelValue(string(why))] = 0
 	}
+
+	namespaces := map[string]availability{}
 	for _, proxy := range p.store.Select("", nil) {
+		namespaces[proxy.Key.Namespace] = namespaces[proxy.Key.Namespace].with(proxy)
 		phase := proxy.Phase
 		if !slices.Contains(allPhases(), phase) { // no phase yet, or an unknown one, which must not become a label
 			phase = v1alpha1.PhasePending
@@ -60,6 +70,24 @@ func (p proxies) Collect(out chan<- prometheus.Metric) {
 	emit(out, phaseDesc(), phases)
 	emit(out, withheldDesc(), withheld)
 	emit(out, missingDesc(), missing)
+	for namespace, n := range namespaces {
+		out <- gaugeOf(namespaceDesc(), n.available, namespace, "available")
+		out <- gaugeOf(namespaceDesc(), n.failing, namespace, "failing")
+	}
+}
+
+// availability counts the Proxies that are meant to serve.
+type availability struct{ available, failing int }
+
+func (a availability) with(p *fleet.Proxy) availability {
+	switch {
+	case p.Deleting, p.Draining, p.Cordoned:
+	case p.Withheld() == fleet.WithheldNot:
+		a.available++
+	default:
+		a.failing++
+	}
+	return a
 }
 
 func emit(out chan<- prometheus.Metric, d *prometheus.Desc, counts map[string]int) {

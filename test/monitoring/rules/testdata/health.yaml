@@ -25,6 +25,30 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, job: bad}
   - {alertname: EgressManyUnhealthy, eval_time: 30m}
+- name: EgressNamespaceDown
+  interval: 1m
+  input_series:
+  - {series: 'proxy_operator_namespace_proxies{job="bad", instance="a", namespace="shop", state="failing"}', values: '4x60 0x20'}
+  - {series: 'proxy_operator_namespace_proxies{job="bad", instance="a", namespace="shop", state="available"}', values: '0x60 4x20'}
+  - {series: 'proxy_operator_namespace_proxies{job="bad", instance="a", namespace="news", state="failing"}', values: '0x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="bad", instance="a", namespace="news", state="available"}', values: '16x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-one-left", instance="a", namespace="shop", state="failing"}', values: '3x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-one-left", instance="a", namespace="shop", state="available"}', values: '1x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-cordoned", instance="a", namespace="shop", state="failing"}', values: '0x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-cordoned", instance="a", namespace="shop", state="available"}', values: '0x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-starting", instance="a", namespace="shop", state="failing"}', values: '4x12 0x68'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-starting", instance="a", namespace="shop", state="available"}', values: '0x12 4x68'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-standby", instance="a", namespace="shop", state="failing"}', values: '0x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-standby", instance="a", namespace="shop", state="available"}', values: '4x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-standby", instance="b", namespace="shop", state="failing"}', values: '4x80'}
+  - {series: 'proxy_operator_namespace_proxies{job="near-standby", instance="b", namespace="shop", state="available"}', values: '0x80'}
+  alert_rule_test:
+  - {alertname: EgressNamespaceDown, eval_time: 10m}
+  - alertname: EgressNamespaceDown
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: critical, job: bad, namespace: shop}
+  - {alertname: EgressNamespaceDown, eval_time: 70m}
 - name: EgressSharedCauseSuspected
   interval: 1m
   input_series:
