@@ -61,6 +61,14 @@ type CredentialUpdater interface {
 	UpdateCredentials(ctx context.Context, ref Ref, creds Credentials) error
 }
 
+// CredentialOverlapper is implemented by a CredentialUpdater whose instances can accept two sets of
+// credentials, so that leases keep working while the credentials change.
+type CredentialOverlapper interface {
+	// OverlapsCredentials reports whether UpdateCredentials makes the instance accept
+	// Credentials.Previous too. The operator then ends the overlap with a second call.
+	OverlapsCredentials() bool
+}
+
 // Targeter is implemented by providers whose backend has parts, such as hosts or projects, that can
 // fail independently.
 type Targeter interface {
@@ -140,6 +148,16 @@ type Credentials struct {
 	Password string
 	// Revision changes exactly when Username or Password changes. It reveals nothing about their values.
 	Revision string
+	// Previous, if set, must be accepted too. Only a CredentialOverlapper gets it.
+	Previous *Credentials
+}
+
+// Revisions identifies the credentials together with the previous ones. Without those it is Revision.
+func (c Credentials) Revisions() string {
+	if c.Previous == nil {
+		return c.Revision
+	}
+	return c.Revision + "+" + c.Previous.Revision
 }
 
 // Check rejects credentials that Basic authentication cannot carry. Its errors name spec.auth and

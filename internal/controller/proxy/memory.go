@@ -49,6 +49,8 @@ type proxyMemory struct {
 	// instance of credentialsAttempt.
 	credentialsAttempt  int64
 	credentialsRevision string
+	// overlap describes the last change of credentials, if leases carried the previous ones.
+	overlap *credentialOverlap
 	// drain is set while the Proxy is waiting for nothing but the end of its leases.
 	drain *drain
 	// stoppedAttempt is the attempt whose instance has stopped and is queued for replacement.

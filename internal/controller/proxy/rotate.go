@@ -22,7 +22,7 @@ func (ps *pass) handoverFailed() bool {
 	ref, ok := ps.ref()
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	return ok && c != nil && c.Status == metav1.ConditionTrue && strings.HasPrefix(c.Message, handoverFailed) &&
-		ps.creds != nil && ps.r.memory.deliveredCredentials(ps.key, ref.Attempt) != ps.creds.Revision
+		ps.creds != nil && !strings.HasPrefix(ps.r.memory.deliveredCredentials(ps.key, ref.Attempt), ps.creds.Revision)
 }
 
 // rotate delivers changed credentials to a running instance, if the provider supports that. The
@@ -31,8 +31,13 @@ func (ps *pass) handoverFailed() bool {
 func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ctrl.Result) outcome {
 	ref, ok := ps.ref()
 	updater, can := instrument.As[provider.CredentialUpdater](ps.handle.Provider)
-	if !ok || !can || ps.creds == nil || ps.blocked != nil ||
-		ps.r.memory.deliveredCredentials(ps.key, ref.Attempt) == ps.creds.Revision {
+	if !ok || !can || ps.creds == nil || ps.blocked != nil {
+		return then(ctx)
+	}
+
+	creds := *ps.creds
+	creds.Previous = ps.previousCredentials(ref.Attempt)
+	if ps.r.memory.deliveredCredentials(ps.key, ref.Attempt) == creds.Revisions() {
 		return then(ctx)
 	}
 	if ps.usesStaleSecrets() {
@@ -47,7 +52,7 @@ func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ct
 		// Forget the delivered revision first, because a failed call may still take effect. If the
 		// Secret is then reverted, the old credentials must be delivered again.
 		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, "")
-		switch err := updater.UpdateCredentials(cctx, ref, *ps.creds); {
+		switch err := updater.UpdateCredentials(cctx, ref, creds); {
 		case busy(err):
 			return ps.requeueBusy()
 		case ps.observed == observedDrifted && provider.Reason(err) == provider.ReasonCreatedWithoutCredentials:
@@ -62,7 +67,54 @@ func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ct
 		if ps.handoverFailed() {
 			ps.requeueNoLaterThan(time.Second) // reconcile again to clear the failure message from the status
 		}
-		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, ps.creds.Revision)
+		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, creds.Revisions())
+		if creds.Previous != nil {
+			ps.r.memory.with(ps.key, func(e *proxyMemory) { e.overlap.until = ps.r.Clock.Now().Add(overlapTime) })
+			ps.requeueNoLaterThan(overlapTime)
+		}
 		return then(ctx)
 	})
+}
+
+// overlapTime is how long an instance keeps accepting its previous credentials. It has 30 s to apply
+// the new ones, a probe confirms them within 10 s more, and the rest is for the last leases that
+// carry the previous ones.
+const overlapTime = time.Minute
+
+// credentialOverlap is the change of one instance's credentials to revision.
+type credentialOverlap struct {
+	attempt  int64
+	revision string
+	previous *provider.Credentials
+	// until is when the overlap ends. It is zero before the new credentials have been delivered.
+	until time.Time
+}
+
+// previousCredentials returns the credentials that the instance must still accept beside those in the
+// Secret, or nil. They are those that leases carried when the Secret changed. A restart ends the
+// overlap, because the next process knows only the Secret.
+func (ps *pass) previousCredentials(attempt int64) (previous *provider.Credentials) {
+	if o, ok := instrument.As[provider.CredentialOverlapper](ps.handle.Provider); !ok || !o.OverlapsCredentials() {
+		return nil
+	}
+
+	leased := ps.r.Fleet.Get(ps.key)
+	ps.r.memory.with(ps.key, func(e *proxyMemory) {
+		if e.overlap == nil || e.overlap.attempt != attempt || e.overlap.revision != ps.creds.Revision {
+			e.overlap = nil
+			if leased == nil || leased.UID != string(ps.p.UID) || leased.Attempt != attempt ||
+				leased.Credentials == nil || leased.Credentials.Revision == ps.creds.Revision {
+				return
+			}
+			e.overlap = &credentialOverlap{attempt: attempt, revision: ps.creds.Revision, previous: leased.Credentials}
+		}
+
+		if left := e.overlap.until.Sub(ps.r.Clock.Now()); left > 0 {
+			ps.requeueNoLaterThan(left)
+		} else if !e.overlap.until.IsZero() {
+			e.overlap.previous = nil
+		}
+		previous = e.overlap.previous
+	})
+	return previous
 }

@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -322,4 +323,61 @@ func TestNewCredentialsEndTheCreationBackoff(t *testing.T) {
 	if n := x.backend.Calls(providertest.OpCreate); n != 2 {
 		t.Errorf("%d creations", n)
 	}
+}
+
+// overlapping is a provider that records the passwords of each update.
+type overlapping struct {
+	providertest.Updating
+	updates *[]string
+}
+
+func (overlapping) OverlapsCredentials() bool { return true }
+
+func (o overlapping) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
+	accepted := creds.Password
+	if creds.Previous != nil {
+		accepted += " and " + creds.Previous.Password
+	}
+	*o.updates = append(*o.updates, accepted)
+	return o.Updating.UpdateCredentials(ctx, ref, creds)
+}
+
+// leasing is a fleet that keeps one snapshot, as if no probe confirmed new credentials.
+type leasing struct {
+	*rig
+	snapshot *fleet.Proxy
+}
+
+func (l leasing) Get(types.NamespacedName) *fleet.Proxy { return l.snapshot }
+
+func TestCredentialsThatLeasesCarryAreAcceptedForOneMoreMinute(t *testing.T) {
+	t.Parallel()
+	x, key := withCredentials(t, true)
+	var updates []string
+	h := x.providers[x.providerName]
+	h.Provider = overlapping{h.Provider.(providertest.Updating), &updates}
+	x.providers[x.providerName] = h
+
+	p := x.untilRunning(key)
+	x.r.Fleet = leasing{x, fleet.FromObject(p, &provider.Credentials{
+		Username: "u", Password: "first", Revision: x.backend.CredentialRevision(p.Status.ProviderID),
+	})}
+	expect := func(requeue time.Duration, want string) {
+		t.Helper()
+		updates = nil
+		if got := x.pass(key).RequeueAfter; got != requeue || strings.Join(updates, ", ") != want {
+			t.Fatalf("the updates are %q and the next reconcile is after %s, want %q and %s", updates, got, want, requeue)
+		}
+	}
+
+	expect(0, "")
+	x.setPassword("second")
+	expect(time.Minute, "second and first")
+	x.setPassword("third")
+	expect(time.Minute, "third and first")
+	x.step(59 * time.Second)
+	expect(time.Second, "")
+	x.step(time.Second)
+	expect(0, "third")
+	expect(0, "")
 }

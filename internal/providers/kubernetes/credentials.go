@@ -12,13 +12,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// UpdateCredentials writes the new password hash into the Secret, provided that the Secret belongs to
+// UpdateCredentials writes the password hashes into the Secret, provided that the Secret belongs to
 // the attempt in ref. It then annotates the Pod with the new revision, which makes the kubelet refresh
 // the mounted file. It fails with ErrPermanent if the instance was created without credentials.
 func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	ctx = p.calling(ctx, opUpdate, ref.ID)
 	return calllog.Outcome(logger(ctx), p.updateCredentials(ctx, ref, creds))
 }
+
+// OverlapsCredentials implements provider.CredentialOverlapper.
+func (*Provider) OverlapsCredentials() bool { return true }
 
 const opUpdate = "updatecredentials"
 
@@ -45,27 +48,28 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 		return err
 	}
 
-	if secret := found.secret; secret.Annotations[annotationRevision] != creds.Revision {
-		hashed, err := htpasswd(creds, p.hashCost)
+	revision := creds.Revisions()
+	if secret := found.secret; secret.Annotations[annotationRevision] != revision {
+		files, err := passwordFiles(creds, p.hashCost)
 		if err != nil {
 			return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, err)
 		}
 
 		// The update carries the UID and resourceVersion that were read, so it fails with a
 		// conflict if the Secret was replaced or changed.
-		secret.Data = map[string][]byte{authFile: hashed}
-		secret.Annotations[annotationRevision] = creds.Revision
+		secret.Data = files
+		secret.Annotations[annotationRevision] = revision
 		if err := p.api.updateSecret(ctx, secret); err != nil {
 			return p.fail(opUpdate, ref.ID, err)
 		}
 	}
 
-	if found.pod.Annotations[annotationRevision] == creds.Revision {
+	if found.pod.Annotations[annotationRevision] == revision {
 		return nil
 	}
 
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
-		"uid": found.pod.UID, "annotations": map[string]string{annotationRevision: creds.Revision},
+		"uid": found.pod.UID, "annotations": map[string]string{annotationRevision: revision},
 	}})
 	if err == nil {
 		err = p.api.patchPod(ctx, at, patch)

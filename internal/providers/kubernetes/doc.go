@@ -31,8 +31,9 @@
 //
 // # Credentials
 //
-// The Secret holds one line for basic_ncsa_auth: the user name and a bcrypt hash. That helper
-// rereads the file when its timestamp changes, and Squid caches the helper's result for 10 s. The
+// The Secret holds one line for basic_ncsa_auth: the user name and a bcrypt hash. While the
+// credentials change, a second file holds the previous ones, so that no lease is refused. A script
+// runs that helper on both files for each lookup, and Squid caches the result for 10 s. The
 // slowest step is the kubelet, which refreshes mounted Secrets about once a minute, but immediately
 // when an annotation of the Pod changes
 // (https://kubernetes.io/docs/tasks/configure-pod-container/configure-pod-configmap/, "Mounted

@@ -34,6 +34,16 @@ func htpasswd(c provider.Credentials, cost int) ([]byte, error) {
 	return []byte(c.Username + ":$2b$" + strings.TrimPrefix(string(hash), "$2a$") + "\n"), nil
 }
 
+// passwordFiles returns the data of a Pod's Secret. The previous credentials need a file of their own,
+// because basic_ncsa_auth keeps one password for each user. They are left out if no Pod can have had them.
+func passwordFiles(c provider.Credentials, cost int) (files map[string][]byte, err error) {
+	files = map[string][]byte{}
+	if files[authFile], err = htpasswd(c, cost); err == nil && c.Previous != nil && checkCredentials(*c.Previous) == nil {
+		files[authFile+previousSuffix], err = htpasswd(*c.Previous, cost)
+	}
+	return files, err
+}
+
 // checkCredentials rejects credentials that basic_ncsa_auth would not accept, because a running proxy
 // would silently keep the old credentials. The errors contain neither the user name nor the password.
 func checkCredentials(c provider.Credentials) error {

@@ -40,11 +40,12 @@ type Provider struct {
 }
 
 var (
-	_ provider.Provider          = (*Provider)(nil)
-	_ provider.CredentialUpdater = (*Provider)(nil)
-	_ provider.Watcher           = (*Provider)(nil)
-	_ provider.Checker           = (*Provider)(nil)
-	_ io.Closer                  = (*Provider)(nil)
+	_ provider.Provider             = (*Provider)(nil)
+	_ provider.CredentialUpdater    = (*Provider)(nil)
+	_ provider.CredentialOverlapper = (*Provider)(nil)
+	_ provider.Watcher              = (*Provider)(nil)
+	_ provider.Checker              = (*Provider)(nil)
+	_ io.Closer                     = (*Provider)(nil)
 )
 
 // New returns a Kubernetes provider for the configuration in opts. It does not connect to the API

@@ -50,7 +50,7 @@ func (p *Provider) meta(at place, req provider.CreateRequest, m provider.Marks) 
 
 // secret builds the Secret with the password file for Squid's authentication helper.
 func (p *Provider) secret(at place, req provider.CreateRequest, m provider.Marks) (*corev1.Secret, error) {
-	hashed, err := htpasswd(*req.Credentials, p.hashCost)
+	files, err := passwordFiles(*req.Credentials, p.hashCost)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (p *Provider) secret(at place, req provider.CreateRequest, m provider.Marks
 	s := &corev1.Secret{
 		ObjectMeta: p.meta(at, req, m),
 		Type:       corev1.SecretTypeOpaque,
-		Data:       map[string][]byte{authFile: hashed},
+		Data:       files,
 	}
 	s.Annotations[annotationRevision] = req.Credentials.Revision
 	return s, nil
@@ -91,7 +91,7 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 			Name:      container,
 			Image:     image,
 			Command:   command(runDir),
-			Env:       []corev1.EnvVar{{Name: configEnv, Value: squid.config()}},
+			Env:       []corev1.EnvVar{{Name: configEnv, Value: squid.config()}, {Name: authScriptEnv, Value: authScript}},
 			Ports:     []corev1.ContainerPort{{Name: portName, ContainerPort: req.Port, Protocol: corev1.ProtocolTCP}},
 			Resources: corev1.ResourceRequirements{Requests: need.Requests, Limits: need.Limits},
 			// Squid has a minute to start, and is then restarted after 30 s without a response. A

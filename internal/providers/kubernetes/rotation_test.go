@@ -72,6 +72,31 @@ func TestRotation(t *testing.T) {
 	}
 }
 
+func TestRotationEndsAnOverlap(t *testing.T) {
+	w := newT(t)
+	p := w.provider()
+	req := w.guarded()
+	ref, _ := w.created(p, req)
+
+	seen := map[string]bool{"r1": true}
+	for i, previous := range []*provider.Credentials{req.Credentials, nil} {
+		next := provider.Credentials{Username: "user", Password: "another", Revision: "r2", Previous: previous}
+		must(t0(t), p.UpdateCredentials(t.Context(), ref, next))
+		secret, err := w.kube.CoreV1().Secrets(w.namespace).Get(t.Context(), req.Name, metav1.GetOptions{})
+		must(t0(t), err)
+		if got, want := len(secret.Data), 2-i; got != want {
+			t.Errorf("the Secret has %d password files, want %d", got, want)
+		}
+
+		// The kubelet refreshes the files at once only if the Pod changes.
+		annotation := w.pod(ref.ID).Annotations["proxy-operator-credentials"]
+		if seen[annotation] {
+			t.Errorf("the Pod's annotation is still %q", annotation)
+		}
+		seen[annotation] = true
+	}
+}
+
 func TestRotationNeedsTheInstance(t *testing.T) {
 	w := newT(t)
 	p := w.provider()

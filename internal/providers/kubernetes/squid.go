@@ -11,6 +11,21 @@ const (
 	authDir    = "/etc/egress-proxy"
 	authFile   = "htpasswd"
 	authHelper = "/usr/lib/squid/basic_ncsa_auth"
+	// previousSuffix ends the name of the file with the previous password.
+	previousSuffix = ".previous"
+
+	authScriptEnv  = "SQUID_AUTH"
+	authScriptFile = "auth.sh"
+	// authScript is Squid's authentication helper. It asks the helper $1 about the password file $2,
+	// and then about the previous one. It uses only the shell's built-in commands, so the image needs
+	// nothing else and no password appears in the arguments of a process.
+	authScript = `accepts() {
+	[ -f "$2" ] && printf '%s %s\n' "$user" "$pass" | "$1" "$2" | { read -r result rest; [ "$result" = OK ]; }
+}
+while read -r user pass rest; do
+	if accepts "$1" "$2" || accepts "$1" "$2` + previousSuffix + `"; then echo OK; else echo ERR; fi
+done
+`
 
 	// maxDescriptors limits Squid's file descriptors. Otherwise Squid sizes its tables by the
 	// node's limit, which is a billion on some nodes.
@@ -27,11 +42,15 @@ type squidSettings struct {
 	runDir, authFile, helper string
 }
 
-// command returns the container's command, which writes squid.conf into dir and execs Squid in the
-// foreground, with important messages on standard error.
+// command returns the container's command, which writes authScript and squid.conf into dir and execs
+// Squid in the foreground, with important messages on standard error.
 func command(dir string) []string {
 	file := dir + "/squid.conf"
-	return []string{"/bin/sh", "-c", `printf '%s' "$` + configEnv + `" > ` + file + ` && exec squid -N -d 1 -f ` + file}
+	write := func(variable, to string) string { return `printf '%s' "$` + variable + `" > ` + to + " && " }
+	return []string{
+		"/bin/sh", "-c",
+		write(authScriptEnv, dir+"/"+authScriptFile) + write(configEnv, file) + "exec squid -N -d 1 -f " + file,
+	}
 }
 
 // config returns the text of squid.conf. Its access rules apply in this order: allow only
@@ -80,7 +99,10 @@ func (s squidSettings) config() string {
 	line(`request_header_add Cache-Control "%%'{Cache-Control}>h" has_cache_control`)
 
 	if s.auth {
-		line("auth_param basic program %s %s", helper, auth)
+		line("auth_param basic program /bin/sh %s/%s %s %s", dir, authScriptFile, helper, auth)
+		// Squid otherwise caches one result for each user name, so that concurrent requests with
+		// different passwords can get each other's results.
+		line(`auth_param basic key_extras "%%{Proxy-Authorization}>h"`)
 		line("auth_param basic children 4 startup=1 idle=1 queue-size=256 on-persistent-overload=ERR")
 		line("auth_param basic realm egress-proxy")
 		line("auth_param basic credentialsttl 10 seconds")

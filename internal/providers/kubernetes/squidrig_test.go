@@ -81,7 +81,7 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 
 	args := command(dir)
 	s.cmd = exec.CommandContext(context.Background(), args[0], args[1:]...)
-	s.cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/bin", configEnv + "=" + settings.config()}
+	s.cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/bin", configEnv + "=" + settings.config(), authScriptEnv + "=" + authScript}
 	out, in, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -47,7 +47,7 @@ func TestCredentialsAreEnforcedAndRotated(t *testing.T) {
 		t.Errorf("the new password took %s to be accepted; the contract says 30 s", took)
 	}
 
-	old := wait(t, 30*time.Second, "the old password being refused", func() string {
+	old := wait(t, 2*time.Minute, "the old password being refused", func() string {
 		if got := through(password); got != "407 <nil>" {
 			return got
 		}
