@@ -147,7 +147,7 @@ func (w *world) openTab(chromium context.Context, s session) (*tab, error) {
 	dial := func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", s.proxy.Host)
 	}
-	port, err := through.OpenPort(portCtx, dial, s.proxy.User, func(err error) {
+	port, err := through.OpenPort(portCtx, dial, s.proxy.User, through.OwnUser, func(err error) {
 		if portCtx.Err() == nil {
 			harness.Note("%s: the port of a session: %v", w.name, err)
 		}

@@ -28,7 +28,7 @@ func AnnounceGateway() { tell(announceGateway) }
 
 func tell(message uintptr) (wasHeard bool) {
 	socket := noSocket
-	_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(socket), 0, message) //nolint:gosec // the kernel reads an int
+	_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(socket), 0, message)
 	return errno == 0
 }
 
