@@ -23,6 +23,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/budgets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/eviction"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/expiry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
@@ -263,7 +264,11 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		Client: a.mgr.GetClient(), Events: a.events, Clock: a.clock, ServerClock: a.serverClock,
 		Log: a.mgr.GetLogger().WithName("expiry"),
 	}
-	if err := a.mgr.Add(fenced(a.leadership, sweeper)); err != nil {
+	evictions := &eviction.Limiter{
+		Fleet: a.store, Providers: a.providers.All, Leading: a.managesInstances, Clock: a.clock,
+		Log: a.mgr.GetLogger().WithName("eviction"),
+	}
+	if err := add(a.mgr, fenced(a.leadership, sweeper), fenced(a.leadership, evictions)); err != nil {
 		return nil, err
 	}
 

@@ -109,6 +109,26 @@ type Namespaced interface {
 	InNamespace(id, namespace string) bool
 }
 
+// EvictionLimiter is implemented by providers whose backend evicts instances for maintenance, as
+// kubectl drain does, and can be told to leave some running.
+type EvictionLimiter interface {
+	// LimitEvictions makes limits the provider's only limits. It is idempotent, and does not restrict
+	// Delete. Each of its requests takes at most the call timeout. After an error, some limits may
+	// have been applied.
+	LimitEvictions(ctx context.Context, limits []EvictionLimit) error
+}
+
+// EvictionLimit keeps some instances of one pool from being evicted.
+type EvictionLimit struct {
+	// Namespace and Pool name the ProxyPool.
+	Namespace, Pool string
+	// Available has the sorted UIDs of the Proxies that serve clients, and is not empty. The instances
+	// of other Proxies may always be evicted.
+	Available []string
+	// Keep is how many available instances must remain after an eviction. It is at least 1.
+	Keep int
+}
+
 // Ref is what a Proxy's status records about its instance.
 type Ref struct {
 	// ID identifies the instance at the provider. The instance cannot exist under any other ID.
@@ -202,6 +222,9 @@ type CreateRequest struct {
 	UID       string
 	Namespace string
 	ProxyName string
+	// Pool names the Proxy's pool, if it has one, so that the backend can spread the members. It is
+	// not part of Spec.
+	Pool      string
 	Placement Placement
 	// CloudInit is the user-data with its variables filled in; it may hold secrets. Empty means none.
 	CloudInit string

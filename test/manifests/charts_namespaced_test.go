@@ -94,7 +94,7 @@ func wantSecretsOnlyIn(t *testing.T, watched string, elsewhere ...string) {
 // its lifecycle.
 func TestNamespaced_TheOperatorWorksAndIsRefusedNothing(t *testing.T) {
 	c := newClient(t, config)
-	l := &lifecycle{t, c, newNamespace(t, c)}
+	l := &lifecycle{t: t, c: c, ns: newNamespace(t, c)}
 	release(t, c, slices.Concat(forOneNamespace(t, l.ns), withPods(t, c))...)
 	wantSecretsOnlyIn(t, l.ns, newNamespace(t, c))
 	check(t, c, true, forPods(podsOnly))
@@ -113,8 +113,8 @@ func TestNamespaced_TheOperatorWorksAndIsRefusedNothing(t *testing.T) {
 
 func TestNamespaced_SwitchingKeepsTheIdentityAndEveryInstance(t *testing.T) {
 	c := newClient(t, config)
-	watched := &lifecycle{t, c, newNamespace(t, c)}
-	other := &lifecycle{t, c, newNamespace(t, c)}
+	watched := &lifecycle{t: t, c: c, ns: newNamespace(t, c)}
+	other := &lifecycle{t: t, c: c, ns: newNamespace(t, c)}
 	entry := watched.ns + "-pods"
 	providers := strings.Replace(pods, "name: pods", "name: "+entry, 1)
 	clusterWide := withPods(t, c)

@@ -15,6 +15,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -26,6 +27,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -40,6 +42,8 @@ type lifecycle struct {
 	t  *testing.T
 	c  client.Client
 	ns string
+	// started counts the Pods of pools, each of which gets an address of its own.
+	started int
 }
 
 func (l *lifecycle) create(name string, spec v1alpha1.ProxySpec) *v1alpha1.Proxy {
@@ -71,7 +75,7 @@ func (l *lifecycle) attempt(p *v1alpha1.Proxy) int64 {
 	return now.Status.Instance.Attempt
 }
 
-// kubelet marks the Pods that the operator has created as running.
+// kubelet marks the Pods that the operator has created as running, and lets those of pools pass probes.
 func (l *lifecycle) kubelet() {
 	var list corev1.PodList
 	must(l.t, l.c.List(l.t.Context(), &list, client.InNamespace(podsOnly), client.HasLabels{provider.LabelManaged}))
@@ -81,7 +85,16 @@ func (l *lifecycle) kubelet() {
 			continue
 		}
 
-		pod.Status.Phase, pod.Status.PodIP, pod.Status.PodIPs = corev1.PodRunning, "127.0.83.9", []corev1.PodIP{{IP: "127.0.83.9"}}
+		ip := "127.0.83.9"
+		if pod.Labels["proxy-operator-pool"] != "" {
+			l.started++
+			ip = fmt.Sprint("127.0.83.", 9+l.started)
+			server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })}
+			go server.Serve(servers.Listen(l.t, fmt.Sprint(ip, ":", pod.Spec.Containers[0].Ports[0].ContainerPort)))
+			l.t.Cleanup(func() { server.Close() })
+		}
+
+		pod.Status.Phase, pod.Status.PodIP, pod.Status.PodIPs = corev1.PodRunning, ip, []corev1.PodIP{{IP: ip}}
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
 			Name: "squid", Ready: true, Started: new(true), State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
@@ -103,7 +116,7 @@ func TestTheRightsAreThoseThatAreUsed(t *testing.T) {
 	// creating one.
 	must(t, client.IgnoreNotFound(c.Delete(t.Context(), &coordinationv1.Lease{Namespace: system, Name: name})))
 	_, before := requestsFrom(t, 0)
-	l := &lifecycle{t, c, newNamespace(t, c)}
+	l := &lifecycle{t: t, c: c, ns: newNamespace(t, c)}
 	l.exercise(o)
 
 	asked, _ := requestsFrom(t, before)
@@ -169,7 +182,7 @@ func (l *lifecycle) exercise(o objects) {
 	}
 
 	onHost := l.create("host", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-host", Port: new(int32(ports.Reserve(t))), Auth: auth, HealthCheck: probe})
-	inPod := l.create("pod", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-pods", Auth: auth, HealthCheck: probe})
+	inPod := l.create("pod", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-pods", Port: onHost.Spec.Port, Auth: auth, HealthCheck: probe})
 	left := l.create("left", vm)
 	inCloud := l.create("cloud", vm)
 	bought := l.create("bought", v1alpha1.ProxySpec{
@@ -196,6 +209,8 @@ func (l *lifecycle) exercise(o objects) {
 		must(t, c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool))
 		return pool.Status.Replicas == 1
 	})
+
+	l.resizePoolOfPods(inPod.Spec)
 
 	site := &v1alpha1.Site{Namespace: l.ns, Name: "shop", Spec: v1alpha1.SiteSpec{Hosts: []v1alpha1.SiteHost{"shop.example"}}}
 	must(t, c.Create(t.Context(), site))
@@ -268,6 +283,34 @@ func (l *lifecycle) exercise(o objects) {
 	}
 	op.stop(t)
 	wantNothingForbidden(t, output+op.log.String())
+}
+
+// resizePoolOfPods makes the operator create, change and delete a disruption budget.
+func (l *lifecycle) resizePoolOfPods(spec v1alpha1.ProxySpec) {
+	t, c := l.t, l.c
+	keeps := func(want int) func() bool {
+		return func() bool {
+			var list policyv1.PodDisruptionBudgetList
+			must(t, c.List(t.Context(), &list, client.InNamespace(podsOnly)))
+			got := 0
+			for _, b := range list.Items {
+				got += b.Spec.MinAvailable.IntValue()
+			}
+			return got == want
+		}
+	}
+
+	pool := &v1alpha1.ProxyPool{Namespace: l.ns, Name: "pods", Spec: v1alpha1.ProxyPoolSpec{
+		Replicas: new(int32(2)),
+		Template: v1alpha1.ProxyTemplate{Spec: v1alpha1.ProxyTemplateSpec{Provider: spec.Provider, Port: spec.Port, Auth: spec.Auth, HealthCheck: spec.HealthCheck}},
+	}}
+	must(t, c.Create(t.Context(), pool))
+	l.until("a disruption budget", keeps(1))
+	must(t, c.Patch(t.Context(), pool, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":4}}`))))
+	l.until("a larger disruption budget", keeps(2))
+	must(t, c.Delete(t.Context(), pool))
+	l.until("no disruption budget", keeps(0))
+	l.until("the pool of Pods gone", func() bool { return apierrors.IsNotFound(c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool)) })
 }
 
 // lease reports whether the operator has granted a lease.

@@ -82,6 +82,7 @@ func forPods(namespace string) []permission {
 	return append(inNamespace(namespace,
 		"get pods x", "list pods", "watch pods", "create pods", "patch pods x", "delete pods x", "get secrets x", "create secrets", "update secrets x",
 		"delete secrets x", "list resourcequotas",
+		"list poddisruptionbudgets.policy", "create poddisruptionbudgets.policy", "patch poddisruptionbudgets.policy x", "delete poddisruptionbudgets.policy x",
 	), permission{"get namespaces " + namespace, namespace})
 }
 

@@ -108,7 +108,7 @@ func (n *nodes) sync(ctx context.Context, pod *corev1.Pod) error {
 		return nil
 	case pod.Spec.NodeName == "":
 		return n.c.SubResource("binding").Create(ctx, pod, &corev1.Binding{
-			ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID}, Target: corev1.ObjectReference{Kind: "Node", Name: n.target},
+			Name: pod.Name, UID: pod.UID, Target: corev1.ObjectReference{Kind: "Node", Name: n.target},
 		})
 	}
 

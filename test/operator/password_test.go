@@ -87,7 +87,7 @@ func TestAPodRefusesNoLeaseWhileItsPasswordChanges(t *testing.T) {
 
 // squid runs the Pod's own command and environment, with a directory in place of each volume.
 func (n *nodes) squid(pod *corev1.Pod, address string) (container, error) {
-	dir, err := os.MkdirTemp("", "epx-pod-") //nolint:usetesting // Squid may run as another user, who cannot access t.TempDir
+	dir, err := os.MkdirTemp("", "epx-pod-") // Squid may run as another user, who cannot access t.TempDir
 	if err != nil {
 		return container{}, err
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
@@ -182,7 +181,7 @@ func (ps *pass) requeueWithin(d time.Duration) ctrl.Result {
 // demands gets low priority.
 func (ps *pass) steady() ctrl.Result {
 	if ps.requeueBy > 0 {
-		return ctrl.Result{RequeueAfter: ps.requeueBy, Priority: ptr.To(handler.LowPriority)}
+		return ctrl.Result{RequeueAfter: ps.requeueBy, Priority: new(handler.LowPriority)}
 	}
 	return ctrl.Result{}
 }

@@ -201,7 +201,7 @@ func (ps *pass) secret(ctx context.Context, get getter, name, label, reason stri
 func (ps *pass) request() provider.CreateRequest {
 	return provider.CreateRequest{
 		Name: provider.NameFromUID(string(ps.p.UID)), UID: string(ps.p.UID),
-		Namespace: ps.key.Namespace, ProxyName: ps.key.Name,
+		Namespace: ps.key.Namespace, ProxyName: ps.key.Name, Pool: ps.p.Labels[v1alpha1.LabelPool],
 		Placement: ps.want.input.Placement, CloudInit: ps.want.cloudInit, Port: ps.want.input.Port,
 		Credentials: ps.creds, TLS: ps.want.tls, Spec: ps.want.specHash,
 	}

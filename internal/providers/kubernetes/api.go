@@ -9,12 +9,12 @@ import (
 	"github.com/go-logr/logr"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
@@ -23,6 +23,7 @@ const (
 	pods       = "pods"
 	secrets    = "secrets"
 	namespaces = "namespaces"
+	budgets    = "poddisruptionbudgets"
 )
 
 // verb is the Kubernetes API verb of a request. The same error status can mean different things for
@@ -83,7 +84,7 @@ func settings(config *rest.Config) *rest.Config {
 // its credentials from that kubeconfig when the file changes.
 func newAPI(config *rest.Config, file string) (*api, error) {
 	scheme := runtime.NewScheme()
-	if err := errors.Join(corev1.AddToScheme(scheme), authorizationv1.AddToScheme(scheme)); err != nil {
+	if err := errors.Join(corev1.AddToScheme(scheme), authorizationv1.AddToScheme(scheme), policyv1.AddToScheme(scheme)); err != nil {
 		return nil, err
 	}
 
@@ -118,6 +119,15 @@ func (a *api) close() { a.client.CloseIdleConnections() }
 // high verbosity, including Secrets.
 func quiet(ctx context.Context) context.Context { return logr.NewContext(ctx, logr.Discard()) }
 
+// request begins a request for a resource in the path of its API group.
+func (a *api) request(method, resource string) *rest.Request {
+	r := a.rest.Verb(method).MaxRetries(0).Resource(resource)
+	if resource == budgets {
+		return r.AbsPath("/apis", policyv1.SchemeGroupVersion.String())
+	}
+	return r
+}
+
 func (a *api) get(ctx context.Context, resource string, at place, into runtime.Object) error {
 	err := a.rest.Get().MaxRetries(0).Namespace(at.namespace).Resource(resource).Name(at.name).Do(quiet(ctx)).Into(into)
 	return done(ctx, verbGet, resource, at.name, err)
@@ -133,7 +143,7 @@ func (a *api) namespace(ctx context.Context, name string) error {
 func (a *api) list(
 	ctx context.Context, resource, namespace string, opts metav1.ListOptions, into runtime.Object,
 ) error {
-	err := a.rest.Get().MaxRetries(0).NamespaceIfScoped(namespace, namespace != "").Resource(resource).
+	err := a.request(http.MethodGet, resource).NamespaceIfScoped(namespace, namespace != "").
 		VersionedParams(&opts, a.codec).Do(quiet(ctx)).Into(into)
 	return done(ctx, verbList, resource, "", err)
 }
@@ -143,7 +153,7 @@ func (a *api) list(
 func (a *api) create(
 	ctx context.Context, resource string, at place, limit time.Duration, object, into runtime.Object,
 ) error {
-	err := a.rest.Post().MaxRetries(0).Namespace(at.namespace).Resource(resource).Timeout(limit).Body(object).Do(quiet(ctx)).Into(into)
+	err := a.request(http.MethodPost, resource).Namespace(at.namespace).Timeout(limit).Body(object).Do(quiet(ctx)).Into(into)
 	return done(ctx, verbCreate, resource, at.name, err)
 }
 
@@ -154,18 +164,19 @@ func (a *api) updateSecret(ctx context.Context, s *corev1.Secret) error {
 	return done(ctx, verbUpdate, secrets, s.Name, err)
 }
 
-// patchPod applies a strategic merge patch to a Pod.
-func (a *api) patchPod(ctx context.Context, at place, patch []byte) error {
-	err := a.rest.Patch(types.StrategicMergePatchType).MaxRetries(0).Namespace(at.namespace).Resource(pods).Name(at.name).Body(patch).Do(quiet(ctx)).Error()
-	return done(ctx, verbUpdate, pods, at.name, err)
+// patch applies a strategic merge patch.
+func (a *api) patch(ctx context.Context, resource string, at place, patch []byte) error {
+	err := a.request(http.MethodPatch, resource).SetHeader("Content-Type", string(types.StrategicMergePatchType)).
+		Namespace(at.namespace).Name(at.name).Body(patch).Do(quiet(ctx)).Error()
+	return done(ctx, verbUpdate, resource, at.name, err)
 }
 
 // delete deletes the named object only if it still has the given UID.
 func (a *api) delete(ctx context.Context, resource string, at place, uid types.UID) error {
 	opts := &metav1.DeleteOptions{
 		Preconditions:     &metav1.Preconditions{UID: &uid},
-		PropagationPolicy: ptr.To(metav1.DeletePropagationBackground),
+		PropagationPolicy: new(metav1.DeletePropagationBackground),
 	}
-	err := a.rest.Delete().MaxRetries(0).Namespace(at.namespace).Resource(resource).Name(at.name).Body(opts).Do(quiet(ctx)).Error()
+	err := a.request(http.MethodDelete, resource).Namespace(at.namespace).Name(at.name).Body(opts).Do(quiet(ctx)).Error()
 	return done(ctx, verbDelete, resource, at.name, err)
 }

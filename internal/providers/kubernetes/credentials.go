@@ -72,7 +72,7 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 		"uid": found.pod.UID, "annotations": map[string]string{annotationRevision: revision},
 	}})
 	if err == nil {
-		err = p.api.patchPod(ctx, at, patch)
+		err = p.api.patch(ctx, pods, at, patch)
 	}
 	if err != nil {
 		return p.fail(opUpdate, ref.ID, err)

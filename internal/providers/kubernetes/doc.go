@@ -17,7 +17,8 @@
 //   - The Pod has an OwnerReference to its Proxy only if both are in the same namespace of the same
 //     cluster. Otherwise the Kubernetes garbage collector would not find the owner and would delete
 //     the Pod at once. The namespace is such a Pod's second owner, so that only the operator
-//     deletes the Pod, after the drain.
+//     deletes the Pod, after the drain. Any other Pod has its namespace as its controller, so that
+//     kubectl drain evicts it.
 //
 // # Image
 //
@@ -47,6 +48,7 @@
 // resourcequotas is optional: without it, Check does not report the remaining quota. Getting the
 // Service default/kubernetes is optional too: Check uses it to warn if proxies in another cluster
 // can reach that cluster's Services. Without watch, changes to Pods are noticed at the next list.
+// Without list, create, patch and delete on PodDisruptionBudgets, a drain can evict a whole pool.
 //
 // Lists select by label, but RBAC cannot. Only a dedicated namespace (Config.Namespace) keeps this
 // provider's permissions away from unrelated Secrets. Anyone who may create Pods in that namespace can

@@ -156,16 +156,20 @@ func TestOwnerOnlyWhereItCanBeFound(t *testing.T) {
 	if inst.Marks.Namespace != "crawlers" {
 		t.Errorf("marks %+v", inst.Marks)
 	}
-	if owners := w.pod(ref.ID).OwnerReferences; len(owners) > 0 {
+	if owners := w.pod(ref.ID).OwnerReferences; !onlyTheNamespace(owners) {
 		t.Errorf("a Pod in another namespace has owners %v", owners)
 	}
 
 	w.extra = "kubeconfig: /elsewhere\nnamespaces: [" + w.namespace + "]"
 	req = w.guarded()
 	ref, _ = w.created(w.provider(), req)
-	if owners := w.pod(ref.ID).OwnerReferences; len(owners) > 0 {
+	if owners := w.pod(ref.ID).OwnerReferences; !onlyTheNamespace(owners) {
 		t.Errorf("a Pod in another cluster has owners %v", owners)
 	}
+}
+
+func onlyTheNamespace(owners []metav1.OwnerReference) bool {
+	return len(owners) == 1 && owners[0].Kind == "Namespace" && owners[0].Controller != nil && *owners[0].Controller
 }
 
 // When the API server rejects the Pod, Create deletes the Secret again. If the outcome is

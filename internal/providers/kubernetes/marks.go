@@ -56,11 +56,13 @@ func marksOf(o *metav1.ObjectMeta) provider.Marks {
 }
 
 // selector returns the label selector for this installation's objects.
-func selector(o provider.Owner) string {
-	return labels.SelectorFromSet(labels.Set{
+func selector(o provider.Owner) string { return labels.SelectorFromSet(ownerLabels(o)).String() }
+
+func ownerLabels(o provider.Owner) labels.Set {
+	return labels.Set{
 		provider.LabelManaged:      provider.LabelManagedValue,
 		provider.LabelInstallation: o.Installation, provider.LabelCluster: o.Cluster,
-	}).String()
+	}
 }
 
 // reserved reports whether the operator sets this annotation itself, so that the configuration must

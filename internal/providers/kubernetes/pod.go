@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"maps"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -18,6 +19,8 @@ const (
 	container = "squid"
 	portName  = "proxy"
 	runVolume = "run"
+	// labelPool has the same value on the Pods of one pool.
+	labelPool = "proxy-operator-pool"
 	// authVolume is the volume with the credentials. A Pod has it if and only if its proxy requires
 	// authentication.
 	authVolume = "auth"
@@ -111,6 +114,9 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 			}}},
 	}
 
+	if req.Pool != "" {
+		spreadPool(pod, p.poolID(req.Namespace, req.Pool))
+	}
 	if req.Port < unprivilegedPorts {
 		pod.Spec.SecurityContext.Sysctls = []corev1.Sysctl{{Name: "net.ipv4.ip_unprivileged_port_start", Value: "0"}}
 	}
@@ -157,6 +163,22 @@ func (p *Provider) spread() (out []corev1.TopologySpreadConstraint) {
 		})
 	}
 	return out
+}
+
+// spreadPool makes the scheduler prefer a node with few Pods of the same pool, unless the configuration
+// already spreads the Pod over nodes. It is only a preference, so that one node can take a whole pool.
+func spreadPool(pod *corev1.Pod, pool string) {
+	pod.Labels[labelPool] = pool
+	if slices.ContainsFunc(pod.Spec.TopologySpreadConstraints, func(c corev1.TopologySpreadConstraint) bool {
+		return c.TopologyKey == corev1.LabelHostname
+	}) {
+		return
+	}
+
+	pod.Spec.TopologySpreadConstraints = append(pod.Spec.TopologySpreadConstraints, corev1.TopologySpreadConstraint{
+		TopologyKey: corev1.LabelHostname, MaxSkew: 1, WhenUnsatisfiable: corev1.ScheduleAnyway,
+		LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{labelPool: pool}},
+	})
 }
 
 // affinity returns the node affinity that restricts a Pod to the requested region and zone, or nil

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/utils/ptr"
@@ -38,7 +37,7 @@ func rewatch() wait.Backoff {
 
 // Watch calls tell for each of this installation's Pods in the configured namespaces, and for each
 // change, until ctx ends. Secrets are not watched: an instance without a Pod serves no traffic, so
-// the next list finds its Secret soon enough. Watch also adds a missing second owner to the Pods
+// the next list finds its Secret soon enough. Watch also adds a missing owner to the Pods
 // that it lists (see needsNamespaceOwner).
 func (p *Provider) Watch(ctx context.Context, tell func(provider.Change)) {
 	var all sync.WaitGroup
@@ -89,7 +88,7 @@ func (w *watcher) run(ctx context.Context) {
 
 // once lists and then watches until the watch ends.
 func (w *watcher) once(ctx context.Context) error {
-	lacking := map[place]types.UID{}
+	lacking := map[place]*metav1.ObjectMeta{}
 	version, err := w.list(ctx, lacking)
 	if err != nil {
 		return err
@@ -124,8 +123,8 @@ func (w *watcher) once(ctx context.Context) error {
 }
 
 // list reports every existing Pod, and reports as gone the known Pods that no longer exist. It returns
-// the resourceVersion to watch from. It adds the Pods that need their second owner to lacking.
-func (w *watcher) list(ctx context.Context, lacking map[place]types.UID) (version string, err error) {
+// the resourceVersion to watch from. It adds the Pods that need their namespace as an owner to lacking.
+func (w *watcher) list(ctx context.Context, lacking map[place]*metav1.ObjectMeta) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, firstListTimeout)
 	defer cancel()
 
@@ -145,8 +144,8 @@ func (w *watcher) list(ctx context.Context, lacking map[place]types.UID) (versio
 
 			delete(gone, inst.ID)
 			w.is(inst)
-			if needsNamespaceOwner(pod) {
-				lacking[place{pod.Namespace, pod.Name}] = pod.UID
+			if needsNamespaceOwner(pod) && provider.NamedFor(inst.ID, inst.Marks.UID) {
+				lacking[place{pod.Namespace, pod.Name}] = pod.ObjectMeta.DeepCopy()
 			}
 		}
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
@@ -17,14 +18,21 @@ import (
 func ControllerManager(t testing.TB) {
 	t.Helper()
 	tier.Full(t, "needs kube-controller-manager")
+	Controllers(t, Kubeconfig(t), "garbage-collector-controller", "namespace-controller")
+}
+
+// Controllers is like ControllerManager, but runs the named controllers against any control plane, in
+// any tier.
+func Controllers(t testing.TB, kubeconfig string, names ...string) {
+	t.Helper()
 	dir, err := assets.EnsureControllerManager(t.Context(), os.Stderr)
 	if err != nil {
 		t.Fatalf("preparing kube-controller-manager: %v", err)
 	}
 
 	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "kube-controller-manager"),
-		"--kubeconfig="+Kubeconfig(t),
-		"--controllers=garbage-collector-controller,namespace-controller",
+		"--kubeconfig="+kubeconfig,
+		"--controllers="+strings.Join(names, ","),
 		"--leader-elect=false",
 		"--secure-port=0",
 		"--kube-api-qps=200",
