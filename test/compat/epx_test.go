@@ -86,7 +86,7 @@ func epxOutput(t *testing.T) (out []string) {
 // runVariables lists the variables in the reference's table about the environment of a run. That
 // table is not generated, so a variable counts only if the source has it too.
 func runVariables(t *testing.T) (out []string) {
-	code := strings.ToUpper(source(t, "internal/cli") + source(t, "internal/host/through"))
+	code := strings.ToUpper(source(t, "internal/cli") + source(t, "internal/host/through") + source(t, "internal/crawl/proxyenv"))
 	for _, section := range matches(t, "docs/reference/epx.md", `(?s)\n## The environment of a run\n(.*?)\n#`) {
 		for _, m := range regexp.MustCompile("`(\\w+_\\w*[A-Za-z])`").FindAllStringSubmatch(section[1], -1) {
 			if strings.Contains(code, `"`+strings.ToUpper(m[1])) {

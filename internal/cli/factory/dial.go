@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -57,12 +58,12 @@ func (c *API) Dial(ctx context.Context, u *url.URL) (net.Conn, error) {
 		return DialURL(ctx, u)
 	}
 	return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: c.tls}).DialContext(ctx,
-		"tcp", through.AddressOf(u))
+		"tcp", proxyenv.AddressOf(u))
 }
 
 // DialURL opens a TCP connection to the host and port of u.
 func DialURL(ctx context.Context, u *url.URL) (net.Conn, error) {
-	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", through.AddressOf(u))
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", proxyenv.AddressOf(u))
 }
 
 // TamperProof reports whether responses from a URL are encrypted or cross no network.

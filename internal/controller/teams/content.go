@@ -1,13 +1,12 @@
 package teams
 
 import (
-	"cmp"
 	"encoding/pem"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
 )
@@ -39,39 +38,25 @@ func (in installation) variables(t tokenlist.Team) map[string][]byte {
 	proxy := *in.gateway
 	proxy.User = url.UserPassword(user, server.GatewayPassword(in.gatewayToken, token))
 
-	data := map[string][]byte{}
-	set := func(value string, names ...string) {
-		for _, name := range names {
-			data[name] = []byte(value)
-		}
+	api := in.api.Hostname()
+	if proxyenv.MayBeAboveSites(in.api) {
+		api = proxyenv.AddressOf(in.api)
 	}
-	set(in.api.String(), "EGRESS_API")
-	set(token, "DISCOVERY_TOKEN")
-
-	// Clients disagree on which case wins, so both get the same value.
-	for _, name := range []string{"http_proxy", "https_proxy", "ws_proxy", "wss_proxy", "all_proxy"} {
-		set(proxy.String(), name, strings.ToUpper(name))
-	}
-	set(proxy.String(), "EGRESS_GATEWAY")
-	set("1", "NODE_USE_ENV_PROXY")
-	direct := append([]string{"localhost", "127.0.0.1", noProxyEntry(in.api)}, t.NoProxy...)
-	set(strings.Join(direct, ","), "no_proxy", "NO_PROXY")
+	direct := append([]string{"localhost", "127.0.0.1", api}, t.NoProxy...)
+	variables := proxyenv.Variables(proxy.String(), proxy.String(), strings.Join(direct, ","))
+	variables["EGRESS_API"], variables["DISCOVERY_TOKEN"] = in.api.String(), token
 
 	// These are set without inspection too, so that turning it on later breaks no crawler.
-	set(mountPath+bundleKey,
-		"EGRESS_CA_FILE", "SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS")
-	set(mountPath+inspectionKey, "EGRESS_INSPECTION_CA_FILE")
-	return data
-}
-
-// noProxyEntry exempts the API. Clients match a name as a suffix, so one below which sites can lie
-// gets its port.
-func noProxyEntry(api *url.URL) string {
-	host := api.Hostname()
-	if strings.HasSuffix(host, ".svc") || strings.HasSuffix(host, ".svc.cluster.local") {
-		return host
+	for _, name := range append(proxyenv.BundleNames(), "EGRESS_CA_FILE") {
+		variables[name] = mountPath + bundleKey
 	}
-	return net.JoinHostPort(host, cmp.Or(api.Port(), map[string]string{"http": "80", "https": "443"}[api.Scheme]))
+	variables["EGRESS_INSPECTION_CA_FILE"] = mountPath + inspectionKey
+
+	data := map[string][]byte{}
+	for name, value := range variables {
+		data[name] = []byte(value)
+	}
+	return data
 }
 
 // certificates returns the data of every team's ConfigMap.

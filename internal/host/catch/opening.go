@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
 const (
@@ -78,7 +78,7 @@ func openingOfRequest(data []byte, port uint16) opening {
 		o.isForProxy = true
 	case isAbsolute: // Host does not name the peer. A few clients also send this form to sites.
 		target, err := url.Parse(head.Target)
-		isForOtherPort := err == nil && !strings.HasSuffix(through.AddressOf(target), ":"+strconv.Itoa(int(port)))
+		isForOtherPort := err == nil && !strings.HasSuffix(proxyenv.AddressOf(target), ":"+strconv.Itoa(int(port)))
 		o.isForProxy = isForOtherPort || head.Find("Proxy-Authorization") != nil
 	case host != nil:
 		o.host = validHost((&url.URL{Host: host.Value}).Hostname())

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
@@ -85,7 +86,7 @@ func dialDirectly(ctx context.Context, chosen netip.AddrPort, address string) (*
 
 // openTunnel returns a *through.RejectedError if the gateway does not open the tunnel.
 func (r routes) openTunnel(ctx context.Context, address string) (*wire.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", through.AddressOf(r.gateway))
+	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", proxyenv.AddressOf(r.gateway))
 	if err != nil {
 		return nil, err
 	}

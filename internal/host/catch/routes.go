@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
@@ -55,7 +56,7 @@ func (r Routes) compile() routes {
 func addressesOf(urls []string) (addresses []string) {
 	for _, text := range urls {
 		if u, err := url.Parse(text); err == nil && u.Host != "" {
-			addresses = append(addresses, strings.ToLower(through.AddressOf(u)))
+			addresses = append(addresses, strings.ToLower(proxyenv.AddressOf(u)))
 		}
 	}
 	return addresses

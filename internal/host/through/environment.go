@@ -3,11 +3,12 @@ package through
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 )
 
 // Environment describes how a command is to use the gateway.
@@ -36,8 +37,8 @@ type Environment struct {
 func (e Environment) Variables() (variables map[string]string, notices []string) {
 	var exempt, unexpected []string
 	for _, address := range e.APIs {
-		if u, err := url.Parse(address); err == nil && MayBeAboveSites(u) {
-			exempt = append(exempt, AddressOf(u))
+		if u, err := url.Parse(address); err == nil && proxyenv.MayBeAboveSites(u) {
+			exempt = append(exempt, proxyenv.AddressOf(u))
 		} else {
 			exempt = append(exempt, e.exemptions(address)...)
 		}
@@ -64,17 +65,7 @@ func (e Environment) Variables() (variables map[string]string, notices []string)
 	slices.Sort(exempt)
 	noProxy := strings.Join(slices.Compact(exempt), ",")
 
-	variables = map[string]string{"EGRESS_GATEWAY": e.Proxy, "NODE_USE_ENV_PROXY": "1"}
-	// Clients disagree on which case wins, so both get the same value.
-	proxy := cmp.Or(e.OwnPort, e.Proxy)
-	for name, value := range map[string]string{
-		"http_proxy": proxy, "https_proxy": proxy, "all_proxy": proxy, "no_proxy": noProxy,
-		"ws_proxy": proxy, "wss_proxy": proxy, // aiohttp reads only these for a WebSocket.
-	} {
-		variables[name] = value
-		variables[strings.ToUpper(name)] = value
-	}
-	return variables, notices
+	return proxyenv.Variables(e.Proxy, cmp.Or(e.OwnPort, e.Proxy), noProxy), notices
 }
 
 // Exempted returns the inherited entries of NO_PROXY that Variables keeps.
@@ -84,23 +75,6 @@ func (e Environment) inherited() []string {
 	entries := strings.Fields(strings.ReplaceAll(strings.Join(e.NoProxy, ","), ",", " "))
 	slices.Sort(entries)
 	return slices.Compact(entries)
-}
-
-// MayBeAboveSites reports whether the host of u is a name with which the names of sites can end.
-// NO_PROXY cannot have such a name alone, because clients match its entries as suffixes.
-func MayBeAboveSites(u *url.URL) bool {
-	host := u.Hostname()
-	_, notAddress := netip.ParseAddr(host)
-	isService := strings.HasSuffix(host, ".svc") || strings.HasSuffix(host, ".svc.cluster.local")
-	return host != "" && notAddress != nil && !isLoopback(host) && !isService
-}
-
-// AddressOf returns the host and port of an http or https URL.
-func AddressOf(u *url.URL) string {
-	if u.Scheme == "https" {
-		return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
-	}
-	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))
 }
 
 // exemptions returns the entries of NO_PROXY for a URL. They normally name the whole host, because

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 )
 
 // maxTrustBytes is many times the size of a system's roots.
@@ -23,12 +25,6 @@ const readable fs.FileMode = 0o644
 const phpSettings = `curl.cainfo = "${EGRESS_CA_FILE}"
 openssl.cafile = "${EGRESS_CA_FILE}"
 `
-
-// bundleVariables name a file of trusted certificates for OpenSSL, httpx, aiohttp and Go; curl;
-// requests; git; and Node.
-func bundleVariables() []string {
-	return []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}
-}
 
 // Trust describes how a command is to trust the CA of inspection, in addition to what it trusts already.
 type Trust struct {
@@ -70,7 +66,7 @@ func (t Trust) Variables() (variables map[string]string, notices []string, err e
 		"SYSTEM_WGETRC":    wgetrc,
 		"PHP_INI_SCAN_DIR": t.phpDirectories(),
 	}
-	for _, name := range bundleVariables() {
+	for _, name := range proxyenv.BundleNames() {
 		variables[name] = bundle
 	}
 	return variables, notices, nil
@@ -95,7 +91,7 @@ func (t Trust) trusted() (certificates, notices []string) {
 	if len(certificates) == 0 {
 		certificates = builtInRoots()
 	}
-	for _, name := range bundleVariables() {
+	for _, name := range proxyenv.BundleNames() {
 		path := t.Getenv(name)
 		if path == "" {
 			continue

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 )
 
 func block(kind, content string) string {
@@ -38,7 +40,7 @@ func TestTrust_KeepsWhatTheCommandTrustedBefore(t *testing.T) {
 	if err != nil || len(notices) != 1 || !strings.Contains(notices[0], "ignoring GIT_SSL_CAINFO") {
 		t.Fatal(notices, err)
 	}
-	for _, name := range bundleVariables() {
+	for _, name := range proxyenv.BundleNames() {
 		if got, _ := os.ReadFile(variables[name]); string(got) != ca+company+public {
 			t.Errorf("%s names:\n%s", name, got)
 		}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
@@ -38,7 +39,7 @@ func (l launch) environment() through.Environment {
 func (l launch) openAPIPort(ctx context.Context, e *through.Environment) (opened bool, _ error) {
 	api := l.gateway.API
 	remote, err := url.Parse(api.Endpoints[0])
-	if err != nil || api.Forwarded != nil || !through.MayBeAboveSites(remote) {
+	if err != nil || api.Forwarded != nil || !proxyenv.MayBeAboveSites(remote) {
 		return false, err
 	}
 
