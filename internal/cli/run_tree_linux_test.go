@@ -23,11 +23,11 @@ import (
 
 // treeScripts are the processes of a crawl. They end at the latest when the test removes $HOME.
 var treeScripts = map[string]string{
-	// The crawler keeps a connection to the gateway, and counts its signals. After the first, it waits
+	// The crawler keeps a connection open if KEEP is set. It counts its signals. After the first, it waits
 	// until the witness has ended, which gets its signal from the supervisor. By then, a needless second
 	// signal has arrived too. It then stores its rows, and prints the count.
 	"crawler": `trap 'signals=$((signals+1))' INT TERM
-exec 4<>/dev/tcp/127.0.0.1/${http_proxy##*:}
+[ -z "$KEEP" ] || exec 4<>/dev/tcp/127.0.0.1/${http_proxy##*:}
 curl -q -sS http://site.test/ >/dev/null; echo ready
 until [ -n "$signals" ] || [ ! -e "$HOME" ]; do sleep 0.05; done
 touch "$HOME/signaled"
@@ -39,8 +39,8 @@ exec 4<>/dev/tcp/127.0.0.1/${http_proxy##*:}; echo ready
 while [ -e "$HOME" ]; do sleep 0.05; done
 `,
 	// The daemon closes the job's lock, and waits for the end of descriptor 3. It then tries a site, a
-	// database and its own service.
-	"daemon": `for fd in {10..60}; do eval "exec $fd>&-"; done
+	// database and its own service. If it does so within seconds of its start, it counts as a crawler.
+	"daemon": `trap '' TERM; for fd in {10..60}; do eval "exec $fd>&-"; done
 echo ready >&4; read -r _ <&3; exec >&4
 ` + blindCurl + ` -s http://site.test/ || echo failed
 cat </dev/tcp/127.0.0.1/5432
@@ -134,7 +134,8 @@ func TestTree_ACrawlerBehindAScriptGetsOneSignalAndIsServed(t *testing.T) {
 		"a signal to the group":    {script: witness + "crawler; echo next", stop: toGroup},
 		"two scripts":              {script: witness + "sh -c 'crawler; echo next'; echo next", stop: toEpx},
 		"another process group":    {script: witness + "setsid -w crawler; echo next", stop: toGroup},
-		"a run that is not caught": {flags: "--allow-direct", script: witness + "crawler; echo next", stop: toEpx},
+		"a run that is not caught": {flags: "--allow-direct", script: witness + "KEEP=1 crawler; echo next", stop: toEpx},
+		"a nested run":             {script: "exec epx run $LIST -- sh -c '" + witness + "crawler; echo next'", stop: toEpx},
 		"epx is killed":            {script: witness + "crawler | cat; echo next", stop: func(run *treeRun) { run.Process.Kill() }},
 		"Ctrl-C and a background job": {
 			script: witness + "crawler & wait", stop: func(run *treeRun) { syscall.Kill(-run.Process.Pid, syscall.SIGINT) },
@@ -262,8 +263,8 @@ func TestTree_TheRunEndsIfItsSupervisorIsKilled(t *testing.T) {
 		return
 	}
 
-	// epx passes SIGUSR1 on only once it knows the command.
-	script := "trap 'kill $!; echo stopped; exit' TERM; trap 'kill -KILL $PPID' USR1; sleep 600 & kill -USR1 " + epxPID + "; wait; wait"
+	// epx passes SIGUSR1 on only once it knows the command. The output ends only if sleep is stopped too.
+	script := "trap 'echo stopped; exit' TERM; trap 'kill -KILL $PPID' USR1; sleep 600 & kill -USR1 " + epxPID + "; wait; wait"
 	output, notes, d := r.startTree(t, "", script).finish(t)
 	if output != "stopped" || !d.Incomplete || d.Outcome != summary.Failed || !strings.Contains(notes, "egress-supervisor was killed") {
 		t.Errorf("the command has printed %q, and the notes are\n%s", output, notes)

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/time/rate"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/catch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/proctree"
 )
 
@@ -66,10 +67,7 @@ func (a *activity) Crawls(thread int) {
 	}
 
 	if len(a.crawlers) >= a.pruneAt {
-		maps.DeleteFunc(a.crawlers, func(id proctree.ID, _ bool) bool {
-			now, _ := proctree.Read(id.PID)
-			return now.ID != id
-		})
+		maps.DeleteFunc(a.crawlers, func(id proctree.ID, _ bool) bool { return !id.Exists() })
 		a.pruneAt = max(leastPruned, 2*len(a.crawlers))
 	}
 }
@@ -102,6 +100,11 @@ func (a *activity) IsHidden(thread int) {
 
 func (a *activity) Failed(err error) { a.failures.Do(func() { a.note(err.Error()) }) }
 
+func (a *activity) IsCrawler(pid int) bool {
+	p, err := proctree.Read(pid)
+	return err == nil && a.isCrawler(p)
+}
+
 func (a *activity) isCrawler(p proctree.Process) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -112,6 +115,15 @@ func (a *activity) result() Result {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.found
+}
+
+// askOuterRun finds the crawlers that the Catcher of an outer run has seen.
+func (a *activity) askOuterRun() {
+	for _, p := range proctree.ReadAll().Below(os.Getpid()) {
+		if !a.isCrawler(p) && catch.IsCrawler(p.PID) {
+			a.Crawls(p.PID)
+		}
+	}
 }
 
 // search finds the crawlers that have a connection to one of the gateway's ports at this moment. It

@@ -176,8 +176,8 @@ func (s *Supervisor) read(reports chan<- report) {
 // giveUp ends a run whose supervisor was killed, and returns its exit code.
 func (s *Supervisor) giveUp(isCommandRunning bool) int {
 	s.result.CutShort = "the process " + Name + " was killed, without which the command cannot connect"
-	if p, err := os.FindProcess(s.pid); err == nil && isCommandRunning {
-		_ = p.Signal(syscall.SIGTERM) // It may have been killed too.
+	if isCommandRunning {
+		terminateTree(s.pid)
 	}
 	s.stays = true // The command can still have the streams, for which reap would wait.
 	return exit.BySignal + int(syscall.SIGKILL)

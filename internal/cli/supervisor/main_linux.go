@@ -112,6 +112,9 @@ func (p *process) start(c *command) bool {
 	if p.catcher != nil {
 		err = p.catcher.Start(c.Routes, fork)
 	} else {
+		for _, port := range c.Routes.GatewayPorts() {
+			catch.AnnouncePort(port)
+		}
 		runtime.LockOSThread() // The command may ask for a signal at the end of the thread that has started it.
 		err = fork()
 	}
@@ -216,7 +219,11 @@ func (p *process) followRun() ended {
 }
 
 func (p *process) searchCrawlers() {
-	if p.catcher == nil {
+	switch {
+	case p.catcher != nil:
+	case catch.IsCaught():
+		p.activity.askOuterRun()
+	default:
 		p.activity.search(p.command.Routes.GatewayPorts())
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/proctree"
 )
 
 // mode says how much a supervisor does. A seccomp filter of the system can kill it for a call that it
@@ -91,4 +92,14 @@ func spawn(streams output.Streams, m mode) (*Supervisor, error) {
 		s.CannotCatch = errors.New(first.Ready.CannotCatch)
 	}
 	return s, nil
+}
+
+// terminateTree sends SIGTERM to a process and all its descendants, because only the supervisor has
+// known which of them crawl.
+func terminateTree(pid int) {
+	descendants := proctree.ReadAll().Below(pid)
+	_ = unix.Kill(pid, unix.SIGTERM) // Each may just have ended.
+	for _, p := range descendants {
+		_ = unix.Kill(p.PID, unix.SIGTERM)
+	}
 }

@@ -15,3 +15,5 @@ func Spawn(output.Streams, bool) (*Supervisor, error) {
 
 // Main fails, because nothing starts it.
 func Main([]string) int { return 2 }
+
+func terminateTree(int) {}

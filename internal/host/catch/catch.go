@@ -31,6 +31,8 @@ const acceptPause = 100 * time.Millisecond
 type Observer interface {
 	// Crawls says that a thread connects to a site or to the gateway.
 	Crawls(thread int)
+	// IsCrawler reports whether Crawls was called for a thread of a process or of its descendants.
+	IsCrawler(pid int) bool
 	// ConnectsDirectly says that a thread opens a connection to a public address that is not caught,
 	// and that NO_PROXY does not list.
 	ConnectsDirectly(thread int, to netip.AddrPort)
@@ -56,9 +58,7 @@ type Catcher struct {
 	// hasEnded says that the gateway of routes is no longer to be used.
 	hasEnded atomic.Bool
 	hosts    hosts
-	// gateways are the nested runs that have a gateway of their own. Only the thread that answers
-	// the calls uses them.
-	gateways nestedGateways
+	nested   nestedRuns
 
 	// mu is held from a socket's connect until its entry is in wanted, because the port can accept
 	// the connection before connect has returned.

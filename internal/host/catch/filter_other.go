@@ -9,7 +9,7 @@ import (
 
 func (c *Catcher) install(context.Context) error { return errors.New("that works only on Linux") }
 
-type nestedGateways struct{}
+type nestedRuns struct{}
 
 // IsCaught reports whether an outer run catches the connections of this process.
 func IsCaught() bool { return false }

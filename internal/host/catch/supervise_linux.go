@@ -63,7 +63,7 @@ func (c *Catcher) answer(l listener, stopped call) error {
 
 	to, own := netip.AddrPortFrom(given.Addr().Unmap(), given.Port()), c.routes.Load()
 	caught := connection{to: to}
-	isExempt := !isPublic(to) || c.gateways.has(stopped)
+	isExempt := !isPublic(to) || c.nested.isGateway(stopped)
 	if !isExempt {
 		caught.routes = own.with(stopped.variables(c.user))
 		isExempt = caught.routes.isDirect(to.String())
@@ -71,7 +71,7 @@ func (c *Catcher) answer(l listener, stopped call) error {
 
 	switch {
 	case isExempt, !c.hosts.mayBeSite(to):
-		if own.isGateway(to) {
+		if own.isGateway(to) || c.nested.hasPort(to.Port()) {
 			c.observer.Crawls(int(stopped.thread))
 		} else if !isExempt {
 			c.noteDirect(stopped, to)

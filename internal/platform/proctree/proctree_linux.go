@@ -22,6 +22,12 @@ type ID struct {
 	Started time.Duration
 }
 
+// Exists reports whether the process has not been reaped.
+func (id ID) Exists() bool {
+	p, err := Read(id.PID)
+	return err == nil && p.ID == id
+}
+
 // Signals is a set of the signals 1 to 31.
 type Signals uint64
 
