@@ -232,8 +232,8 @@ func TestRun_ItsOwnProcessesNeedNoPassword(t *testing.T) {
 	}
 	r.serve(t, "")
 
-	for name, flags := range map[string]string{"its own gateway": "$LIST", "a shared gateway": "--data-dir data"} {
-		t.Run(name, func(t *testing.T) {
+	test := func(flags string) func(*testing.T) {
+		return func(t *testing.T) {
 			// Like a browser, the client takes only the address. The last one sends its credentials only
 			// when asked, and has added an attribute that no proxy has.
 			const clients = `curl -q -sS -x "${all_proxy##*@}" http://site.test/ http://site.test/ https://site.test/
@@ -261,8 +261,9 @@ func TestRun_ItsOwnProcessesNeedNoPassword(t *testing.T) {
 			stranger := asNobody + ` curl -q -sS -o /dev/null -w %{http_code} http://site.test/ -x `
 			r.expect(t, stranger+address, "407")
 			r.expect(t, stranger+"'"+got[6]+"'", "200")
-		})
+		}
 	}
+	together(t, map[string]func(*testing.T){"its own gateway": test("$LIST"), "a shared gateway": test("--data-dir data")})
 }
 
 // serve starts epx serve with its data in the rig's directory, and returns once its proxy works.

@@ -101,7 +101,8 @@ func (p *process) start(c *command) bool {
 	p.tree = newTree(p.activity)
 
 	fork := func() (err error) {
-		p.tree.command, err = syscall.ForkExec(c.Path, c.Args, &syscall.ProcAttr{Env: c.Variables, Files: []uintptr{0, 1, 2}})
+		inherited := &syscall.ProcAttr{Env: c.Variables, Files: []uintptr{0, 1, 2}}
+		p.tree.command, err = syscall.ForkExec(c.Path, c.Args, inherited) //nolint:gosec // the user's own command
 		return err
 	}
 
@@ -136,7 +137,7 @@ func detach() {
 	entries, _ := os.ReadDir("/proc/self/fd")
 	for _, entry := range entries {
 		fd, _ := strconv.Atoi(entry.Name())
-		switch flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); { //nolint:gosec // it is not negative
+		switch flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); {
 		case fd <= unix.Stderr:
 			_ = unix.Dup3(null, fd, 0)
 		case err == nil && flags&unix.FD_CLOEXEC == 0:

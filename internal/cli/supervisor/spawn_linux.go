@@ -58,10 +58,10 @@ func spawn(streams output.Streams, m mode) (*Supervisor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the supervisor gets no socket: %w", err)
 	}
-	control := os.NewFile(uintptr(pair[0]), "supervisor") //nolint:gosec // a descriptor is not negative
+	control := os.NewFile(uintptr(pair[0]), "supervisor")
 
 	// ExtraFiles would replace the descriptor 3, which the command may be meant to inherit.
-	_, err = unix.FcntlInt(uintptr(pair[1]), unix.F_SETFD, 0) //nolint:gosec // as above
+	_, err = unix.FcntlInt(uintptr(pair[1]), unix.F_SETFD, 0)
 	cmd := &exec.Cmd{
 		Path: "/proc/self/exe", Args: []string{Name, fmt.Sprint("-socket=", pair[1]), fmt.Sprint("-mode=", m)},
 		Env: []string{}, Stdin: streams.In, Stdout: streams.Out, Stderr: streams.Notes,
@@ -81,7 +81,7 @@ func spawn(streams output.Streams, m mode) (*Supervisor, error) {
 	var first report
 	if s.reports.Decode(&first) != nil {
 		_ = control.Close()
-		switch code := s.reap(); syscall.Signal(code - exit.BySignal) { //nolint:exhaustive // only these are meant for the run
+		switch code := s.reap(); syscall.Signal(code - exit.BySignal) {
 		case syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP:
 			return nil, exit.Silent(code)
 		default:

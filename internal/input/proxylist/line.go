@@ -276,12 +276,12 @@ func (r *readings) tryHostFirst(line string) {
 }
 
 func (r *readings) tryHostLast(line string) {
-	colon := strings.LastIndexByte(line, ':')
-	if colon < 0 {
+	front, afterColon, found := strings.CutLast(line, ":")
+	if !found {
 		return
 	}
 
-	front, port := line[:colon], trimAfterPort(line[colon+1:])
+	port := trimAfterPort(afterColon)
 	start := strings.LastIndexAny(front, ":@") + 1
 	if strings.HasSuffix(front, "]") {
 		start = strings.LastIndexByte(front, '[')

@@ -39,12 +39,12 @@ func StartTime(pid int) (string, error) {
 // from the last ')', because a process chooses its own command name, which may contain spaces and
 // parentheses.
 func parseStartTime(stat []byte) (string, error) {
-	end := bytes.LastIndexByte(stat, ')')
-	if end < 0 {
+	_, afterName, found := bytes.CutLast(stat, []byte(")"))
+	if !found {
 		return "", fmt.Errorf("stat line of %d bytes has no command name", len(stat))
 	}
 
-	fields := bytes.Fields(stat[end+1:])
+	fields := bytes.Fields(afterName)
 	if len(fields) <= startTimeField {
 		return "", fmt.Errorf("stat line has %d fields after the command name, want more than %d",
 			len(fields), startTimeField)

@@ -83,7 +83,7 @@ func parse(pid int, stat string) (Process, error) {
 		return value
 	}
 	return Process{
-		ID:   ID{PID: pid, Started: time.Duration(field(22)) * tick},
+		PID: pid, Started: time.Duration(field(22)) * tick,
 		Name: name, Parent: int(field(4)), Group: int(field(5)), Session: int(field(6)),
 		Ignored: Signals(field(33)), Handled: Signals(field(34)), //nolint:gosec // they have 31 bits
 	}, nil

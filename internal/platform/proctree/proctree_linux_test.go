@@ -17,7 +17,7 @@ func TestRead_DescribesThisProcess(t *testing.T) {
 }
 
 func TestBelow_EndsAtACycle(t *testing.T) {
-	tree := Tree{1: {{ID: ID{PID: 2}}}, 2: {{ID: ID{PID: 1}}, {ID: ID{PID: 3}}}}
+	tree := Tree{1: {{PID: 2}}, 2: {{PID: 1}, {PID: 3}}}
 	if found := tree.Below(1); len(found) != 3 {
 		t.Errorf("got %v", found)
 	}

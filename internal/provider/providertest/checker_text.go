@@ -27,9 +27,9 @@ var detailKey = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$`
 // timestamp and the request IDs. more is the number of padding characters to append.
 func noise(n, more int, secrets []string) string {
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("the backend\x00 failed\n\tbadly \xff at 2024-05-01T12:00:%02dZ (request id: req-%04d) in trace 6ba7b810-9dad-11d1-80b4-%012d: "+
+	fmt.Fprintf(&text, "the backend\x00 failed\n\tbadly \xff at 2024-05-01T12:00:%02dZ (request id: req-%04d) in trace 6ba7b810-9dad-11d1-80b4-%012d: "+
 		"Authorization: Bearer %s, https://user:%s@host.example/path?sig=%s&n=%d", n%60,
-		n, n, answerSentinel, answerSentinel, answerSentinel, n))
+		n, n, answerSentinel, answerSentinel, answerSentinel, n)
 	for _, secret := range secrets {
 		text.WriteString(" Authorization: Bearer " + secret + " password=" + secret)
 	}

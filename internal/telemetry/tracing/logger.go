@@ -2,6 +2,7 @@ package tracing
 
 import (
 	"context"
+	"slices"
 
 	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel/trace"
@@ -71,7 +72,7 @@ func (t *traced) Error(err error, msg string, keysAndValues ...any) {
 // with returns the span's IDs followed by a line's keys and values, without changing t.ids. The IDs
 // come first, so that a key whose value is missing stays in the last position.
 func (t *traced) with(keysAndValues []any) []any {
-	return append(t.ids[:len(t.ids):len(t.ids)], keysAndValues...)
+	return append(slices.Clip(t.ids), keysAndValues...)
 }
 
 func (t *traced) WithValues(keysAndValues ...any) logr.LogSink {

@@ -77,7 +77,7 @@ func (t Tracer) Verdict(d Diagnosis, about Subject) {
 	}
 
 	var sentence strings.Builder
-	sentence.WriteString(fmt.Sprintf("verdict on %v: %v, by %s", about, d.Verdict, d.Rule))
+	fmt.Fprintf(&sentence, "verdict on %v: %v, by %s", about, d.Verdict, d.Rule)
 	for _, field := range []struct {
 		isSet bool
 		name  string

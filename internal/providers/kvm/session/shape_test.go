@@ -33,7 +33,7 @@ func call(r *rig, name string) error {
 			in[i] = reflect.Zero(method.Type().In(i))
 		}
 		out := method.Call(in)
-		err, _ := out[len(out)-1].Interface().(error)
+		err, _ := reflect.TypeAssert[error](out[len(out)-1])
 		return struct{}{}, err
 	})
 	return err

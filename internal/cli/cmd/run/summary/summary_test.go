@@ -56,8 +56,7 @@ func TestSummary_NamesTheShareOfProbesAboveATenthOfTheBytes(t *testing.T) {
 		41e6: "50MB at a cost of 1; health checks took 82% of the bytes",
 	} {
 		pages := client.UsageCost{Connections: 2, BytesDown: 9e6, Cost: "1"}
-		probes := client.UsageCost{BytesUp: probeBytes / 4, BytesDown: probeBytes * 3 / 4}
-		probes.Key = usage.Probes
+		probes := client.UsageCost{Key: usage.Probes, BytesUp: probeBytes / 4, BytesDown: probeBytes * 3 / 4}
 
 		var total Totals
 		total.Add(pages)

@@ -122,7 +122,7 @@ func (c *Conn) upload(call *Call) {
 		in, err := call.arguments(method.Type(), method.Type().NumIn())
 		if err == nil {
 			in = slices.Insert(in, 1, reflect.ValueOf(io.Reader(from)))
-			err, _ = method.Call(in)[0].Interface().(error)
+			err, _ = reflect.TypeAssert[error](method.Call(in)[0])
 		}
 
 		_ = r.CloseWithError(io.ErrClosedPipe) // discard any stream data that still arrives

@@ -200,7 +200,7 @@ func (s *Server) do(c *Call) Packet {
 
 	out := method.Call(in)
 	last := len(out) - 1
-	if err, _ := out[last].Interface().(error); err != nil {
+	if err, _ := reflect.TypeAssert[error](out[last]); err != nil {
 		return c.Refuse(err)
 	}
 
