@@ -2,6 +2,7 @@ package filter
 
 import (
 	"net/netip"
+	"path"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -36,18 +37,19 @@ func publicDestination(o Options) Filter {
 // The domains are listed, because a list of the public ones would reject those that are delegated
 // later. Test sites use .test and .example, so those count as public.
 func isPrivateName(host string) bool {
-	dot := strings.LastIndexByte(host, '.')
-	switch host[dot+1:] {
-	case "local", "internal", "intranet", "private", "corp", "home", "lan": // RFC 6762, appendix G
-		return true
-	case "localdomain", "svc": // The second ends the short name of a Kubernetes Service.
-		return true
-	case "arpa": // RFC 8375
-		return strings.HasSuffix("."+host, ".home.arpa") || dot < 0
-	case "localhost": // It is judged as the loopback address.
-		return false
+	if !strings.Contains(host, ".") {
+		return host != "localhost" && !strings.Contains(host, ":") // Those are judged as addresses.
 	}
-	return dot < 0 && !strings.Contains(host, ":")
+
+	switch path.Ext(host) {
+	case ".local", ".internal", ".intranet", ".private", ".corp", ".home", ".lan": // RFC 6762, appendix G
+		return true
+	case ".localdomain", ".svc": // The second ends the short name of a Kubernetes Service.
+		return true
+	case ".arpa": // RFC 8375
+		return strings.HasSuffix("."+host, ".home.arpa")
+	}
+	return false
 }
 
 func isInternal(host string, internal func(netip.Addr) bool) bool {
