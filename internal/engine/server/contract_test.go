@@ -167,7 +167,7 @@ func codesInSource(t *testing.T) map[string]bool {
 				case name == nil:
 				case named:
 					key, _ := pair.Key.(*ast.Ident)
-					if key != nil && (name.Name == "errorBody" && key.Name == "Error" ||
+					if key != nil && ((name.Name == "errorBody" || name.Name == "noMatchBody") && key.Name == "Error" ||
 						name.Name == "apiError" && key.Name == "code") {
 						add(pair.Value)
 					}
