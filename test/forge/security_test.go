@@ -119,6 +119,10 @@ func threatTests() map[string][]string {
 			"TestConnectionsAreBounded", "TestACrowdKeepsNobodyOut", "TestOnePrincipalCannotKeepOthersOutOfTheQueue",
 			"TestMemoryIsBounded",
 		},
+		"Teams": {
+			"TestPublisher_RestoresTheSameDataAndTrustsNoneOfIt", "TestPublisher_ADeniedTeamStopsNoOtherAndLeaksNothing",
+			"TestRoster_RotatesAndRevokesOnlyTheChangedTeam", "TestRoster_LeavesANameToTheTokenFile", "TestTeams_CrawlWithOneEntryInTheValues",
+		},
 		"Leaked tokens and credentials": {
 			"TestNoSecretIsShown", "TestSecretsAppearInLeasesAlone", "TestOpenAPIGivesNoCredentials",
 			"TestTheStatusConfirmsNoGuessOfAPassword", "TestTokensAreRotatedLive", "TestTheTokenFileIsFollowed",
