@@ -124,16 +124,15 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi}
         transport: # the transport knows neither why a request is sent nor how its exit was chosen
-          files: ["**/internal/dataplane/gateway/transport/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/connections/transport/*.go", "!$test"]
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits}
         exits: # package exits and the packages that it uses know nothing of HTTP or sockets
-          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/exits/*/*.go", "**/internal/dataplane/gateway/blocks/**", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "**/internal/dataplane/gateway/quality/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/exits/**", "**/internal/dataplane/gateway/judgement/*.go", "**/internal/dataplane/gateway/judgement/blocks/**", "**/internal/dataplane/gateway/judgement/quality/*.go", "**/internal/dataplane/gateway/limits/accounting/*.go", "**/internal/dataplane/gateway/limits/pacing/*.go", "**/internal/dataplane/gateway/reporting/requestlog/*.go", "!$test"]
           deny:
             - {pkg: net$}
             - {pkg: net/http}
@@ -143,7 +142,7 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream}
         stages: # the stages know messages, but no sockets and no HTTP version
-          files: ["**/internal/dataplane/gateway/retry/*.go", "**/internal/dataplane/gateway/filter/*.go", "**/internal/dataplane/gateway/control/*.go", "**/internal/dataplane/gateway/pipeline/*.go", "**/internal/dataplane/gateway/affinity/*.go", "**/internal/dataplane/gateway/robots/*.go", "**/internal/dataplane/gateway/requestbody/*.go", "**/internal/dataplane/gateway/responsebody/*.go", "**/internal/dataplane/gateway/resume/*.go", "**/internal/dataplane/gateway/cache/*.go", "**/internal/dataplane/gateway/tries/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/stages/retry/*.go", "**/internal/dataplane/gateway/stages/filter/*.go", "**/internal/dataplane/gateway/connections/control/*.go", "**/internal/dataplane/gateway/stages/pipeline/*.go", "**/internal/dataplane/gateway/stages/affinity/*.go", "**/internal/dataplane/gateway/stages/robots/*.go", "**/internal/dataplane/gateway/connections/requestbody/*.go", "**/internal/dataplane/gateway/connections/responsebody/*.go", "**/internal/dataplane/gateway/stages/resume/*.go", "**/internal/dataplane/gateway/stages/cache/*.go", "**/internal/dataplane/gateway/connections/tries/*.go", "!$test"]
           deny:
             - {pkg: net$}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
@@ -151,20 +150,20 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream}
         retry: # package retry has no state that requests share
-          files: ["**/internal/dataplane/gateway/retry/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/stages/retry/*.go", "!$test"]
           deny:
             - {pkg: sync}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter}
-        unlocked: # the subpackages of exits leave locking to its Manager
-          files: ["**/internal/dataplane/gateway/exits/*/*.go", "!$test"]
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/filter}
+        unlocked: # the judgement and the subpackages of exits leave locking to the Manager of exits
+          files: ["**/internal/dataplane/gateway/exits/*/*.go", "**/internal/dataplane/gateway/judgement/*.go", "!$test"]
           deny:
             - {pkg: sync$}
         filter: # a filter does not know how an exit is chosen
-          files: ["**/internal/dataplane/gateway/filter/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/stages/filter/*.go", "!$test"]
           deny:
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/retry}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing}
         utls: # uTLS is a fork that lags behind crypto/tls
           files: ["$all", "!**/internal/dataplane/mirrortls/*.go"]
           deny:

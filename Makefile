@@ -225,7 +225,7 @@ CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,con
 # These packages of CONCURRENT run long simulations on one goroutine, where the race detector costs
 # much and can find nothing. Each returns to the race detector as soon as its code or its tests
 # start a goroutine.
-SIMULATIONS := $(addprefix internal/,crawl/budget crawl/pace dataplane/gateway/blocks)
+SIMULATIONS := $(addprefix internal/,crawl/budget crawl/pace dataplane/gateway/judgement/blocks)
 STARTS_GOROUTINE := ^[[:space:]]*go |\.(Go|AfterFunc|Parallel|RunParallel)\b|"net/http/httptest"
 SEQUENTIAL = $(shell for dir in $(SIMULATIONS); do grep -qE '$(STARTS_GOROUTINE)' $$dir/*.go || echo $(MODULE)/$$dir; done)
 RACED = $(if $(CI)$(RACE),$(filter-out $(SEQUENTIAL),$(filter $(CONCURRENT),$(LONGEST_FIRST))))

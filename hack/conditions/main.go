@@ -26,7 +26,11 @@ import (
 	"time"
 )
 
-const gatewayDir = "internal/dataplane/gateway"
+const (
+	gatewayDir   = "internal/dataplane/gateway"
+	judgementDir = gatewayDir + "/judgement"
+	blocksDir    = judgementDir + "/blocks"
+)
 
 const usage = `Usage: go run ./hack/conditions [flags]
 
@@ -39,10 +43,10 @@ dist/conditions.json after a change to the rules or the removal of a test.
 `
 
 var ruleDirs = []string{
-	gatewayDir + "/blocks", gatewayDir + "/blocks/rules",
-	gatewayDir + "/blocks/internal/controls", gatewayDir + "/blocks/internal/findings",
-	gatewayDir + "/blocks/internal/logins", gatewayDir + "/blocks/internal/urls", gatewayDir + "/blocks/internal/model",
-	gatewayDir + "/retry", gatewayDir + "/exits", gatewayDir + "/exits/evidence", gatewayDir + "/exits/inventory",
+	judgementDir, blocksDir, blocksDir + "/rules",
+	blocksDir + "/internal/controls", blocksDir + "/internal/findings",
+	blocksDir + "/internal/logins", blocksDir + "/internal/urls", blocksDir + "/internal/model",
+	gatewayDir + "/stages/retry", gatewayDir + "/exits", gatewayDir + "/exits/inventory",
 }
 
 type options struct {

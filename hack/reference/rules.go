@@ -59,11 +59,11 @@ type ruleGroup struct {
 // gatewayRules returns the page with the names of the gateway's rules and reasons.
 func gatewayRules(root string) (string, error) {
 	dir := filepath.Join(root, gatewayDir)
-	decisions, err := constantGroups(filepath.Join(dir, "retry/rules.go"), "Rule")
+	decisions, err := constantGroups(filepath.Join(dir, "stages/retry/rules.go"), "Rule")
 	if err != nil {
 		return "", err
 	}
-	reasons, err := constantGroups(filepath.Join(dir, "requestlog/own.go"), "Reason")
+	reasons, err := constantGroups(filepath.Join(dir, "reporting/requestlog/own.go"), "Reason")
 	if err != nil {
 		return "", err
 	}
@@ -75,7 +75,7 @@ func gatewayRules(root string) (string, error) {
 
 	var verdicts []ruleGroup
 	for _, table := range verdictTables {
-		rows, err := tableRows(filepath.Join(dir, "blocks/rules", table.file), table.name)
+		rows, err := tableRows(filepath.Join(dir, "judgement/blocks/rules", table.file), table.name)
 		if err != nil {
 			return "", err
 		}

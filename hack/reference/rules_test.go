@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks/rules"
 )
 
 func TestEachRuleIsExplainedOnceUnderANameThatTheAPIKeepsWhole(t *testing.T) {

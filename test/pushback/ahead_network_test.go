@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 )
 
 // tunnelUse describes one connection that a flakyNetwork has tried to open.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 	"github.com/egress-proxies/egress-proxies-operator/test/retryloop"
 )
 

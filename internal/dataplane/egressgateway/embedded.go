@@ -11,7 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )

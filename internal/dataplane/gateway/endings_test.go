@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/responsebody"
 )
 
 func TestEnding_ALargeRejectionSendsNothingWithinItsStatedWait(t *testing.T) {

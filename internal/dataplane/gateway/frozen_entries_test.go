@@ -12,7 +12,7 @@ import (
 	"github.com/go-logr/logr/funcr"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 

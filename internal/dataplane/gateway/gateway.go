@@ -6,7 +6,14 @@
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back
 // (report.go). This package only wires the parts together. Each of them is a package below this
-// one, and guards its own state.
+// one, and guards its own state. The directories group them:
+//
+//   - stages has the steps of the pipeline, from filter to retry.
+//   - exits chooses the exit of each try.
+//   - judgement draws conclusions about sites and exits from the results of tries. It is pure.
+//   - connections carries a try to the site, and its response back.
+//   - limits has the Budgets, the rates and the memory that requests must stay within.
+//   - reporting has what the gateway tells the operator and its users.
 //
 // An inspected request passes the parts in this order:
 //
@@ -42,7 +49,7 @@
 //
 // Each kind of extension has one place:
 //
-//   - A kind of block: builtIn in site/builtin.go; and retry/decide_rejections.go if it is retried
+//   - A kind of block: builtIn in site/builtin.go; and stages/retry/decide_rejections.go if it is retried
 //     differently.
 //   - A filter: the list in filter.New.
 //   - An HTTP version: towards sites, transport.RoundTrip. Towards clients, a front end that calls
@@ -95,30 +102,30 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/affinity"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/cache"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/distrust"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/requestbody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/send"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/tries"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/resume"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/robots"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/ownership"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/memory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/distrust"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/operatorclient"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/affinity"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/cache"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/filter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/pagewatch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/resume"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/retry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/robots"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )

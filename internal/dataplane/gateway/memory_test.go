@@ -12,7 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/requestbody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/memory"
 )
 
 func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/responsebody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
 // Affinity keeps requests without a session on the exit of an earlier request, while that exit

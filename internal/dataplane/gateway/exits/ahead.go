@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
 )
 
 const (
@@ -47,7 +47,7 @@ type aheadOrder struct {
 	// tries counts the exits that have been dialled.
 	tries int
 	// failedByChance has those of them that have failed, but had not failed the time before.
-	failedByChance []*evidence.Subject
+	failedByChance []*judgement.Subject
 }
 
 func (p *Page) server() transport.Server {

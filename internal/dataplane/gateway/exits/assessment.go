@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
 )
 
 // Assessment is what package retry needs to know about a try that has failed or was rejected: what
@@ -98,7 +98,7 @@ func isGuestAmongOthers(t *Try, now time.Time) bool {
 
 // isUnexplored reports whether the site has served no exit of the group of t, and further exits are
 // worth a try. A forbidden robots.txt is too common to justify trying further exits.
-func isUnexplored(t *Try, known evidence.Assessment) bool {
+func isUnexplored(t *Try, known judgement.Assessment) bool {
 	switch r := t.request(); {
 	case t.Site().StatesMaxTries(), r.isRobots():
 		return false
@@ -115,7 +115,7 @@ func isUnexplored(t *Try, known evidence.Assessment) bool {
 	return known.Group.Unexplored
 }
 
-func isOfNewSession(t *Try, known evidence.Assessment) bool {
+func isOfNewSession(t *Try, known judgement.Assessment) bool {
 	mayMove := t.client.Session != "" && !t.client.Strict && t.exit.Vendor == nil && !t.Site().StatesMaxTries()
 	return mayMove && t.lease != nil && !t.lease.Served && !known.HasServed
 }

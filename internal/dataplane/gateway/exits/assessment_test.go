@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
 )
 
 // verdict waits for the verdict on a rejected try, and also returns how long that took, in whole

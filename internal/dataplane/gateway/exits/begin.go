@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/scopes"
 )
 
 // admission says under which conditions an inspected try may be sent, for example only as the

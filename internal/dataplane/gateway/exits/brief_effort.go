@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 

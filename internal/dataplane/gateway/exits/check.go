@@ -6,11 +6,11 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -39,7 +39,7 @@ type Check struct {
 	// check's first control request.
 	forSilence bool
 	// rotation is nil unless the check also tests whether the proxy rotates its address.
-	rotation *evidence.RotationCheck
+	rotation *judgement.RotationCheck
 	// over says that the check has ended early, because the proxy has been reclassified: it was
 	// found to rotate its address, or to have a fixed address after all.
 	over bool
@@ -62,7 +62,7 @@ func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now t
 		origin.Cut()
 	}
 
-	var rotation *evidence.RotationCheck
+	var rotation *judgement.RotationCheck
 	if t.suspicion != nil {
 		rotation = t.suspicion.rotation
 	}
@@ -86,7 +86,7 @@ func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
 
 // newCheck returns the Check that sends the control requests of check, which test the exit of the
 // try origin. rotation can be nil.
-func (m *Manager) newCheck(check *blocks.Check, origin *Try, rotation *evidence.RotationCheck, now time.Time) *Check {
+func (m *Manager) newCheck(check *blocks.Check, origin *Try, rotation *judgement.RotationCheck, now time.Time) *Check {
 	c := &Check{m: m, check: check, origin: origin, slowest: m.evidence.Performance.Slowest(&origin.subject)}
 	if rotation != nil {
 		c.rotation = new(*rotation)
@@ -122,7 +122,7 @@ type ControlRequest struct {
 }
 
 // ControlResult is the result of a control request, which the gateway sends itself to test an exit.
-type ControlResult = evidence.ControlResult
+type ControlResult = judgement.ControlResult
 
 // Next blocks until the next control request is due, and returns nil if there is none. It returns
 // soon after ctx ends.
@@ -283,7 +283,7 @@ func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 		Sent: t.sent,
 	}
 	if sites.Scopes(t.subject.SiteKey()).Knows(control.Path) {
-		response := evidence.ClassResponse{Request: control, URL: c.sent.Path, Summary: s}
+		response := judgement.ClassResponse{Request: control, URL: c.sent.Path, Summary: s}
 		c.m.carryOut(t, sites.RecordClass(&t.subject, &response, now), now)
 	}
 }

@@ -2,7 +2,7 @@
 // decides whether a request is tried again, and what that try needs (need.go).
 //
 // A Manager (manager.go) has the only mutex. It guards the exits of package inventory and the
-// knowledge of package evidence together, because a choice reads both. The Manager applies updates
+// knowledge of package judgement together, because a choice reads both. The Manager applies updates
 // from the operator (update.go) and reports to it (report.go).
 //
 // The glossary of package blocks defines the words "control" and "check".

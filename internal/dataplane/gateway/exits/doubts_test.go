@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/ownership"
 )
 
 func TestFailedTry_CountsAgainstItsProxyOnceTheSiteResponds(t *testing.T) {

@@ -4,20 +4,20 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
-// record passes an event of t to package evidence, and carries out the effects. Like carryOut, it
+// record passes an event of t to package judgement, and carries out the effects. Like carryOut, it
 // returns the checks of other exits that the event begins.
 func (m *Manager) record(t *Try, event blocks.Event, now time.Time) []*Check {
 	return m.carryOut(t, m.evidence.Record(&t.subject, event, now), now)
 }
 
-// carryOut is the only place that acts on what package evidence has concluded from t. It returns
+// carryOut is the only place that acts on what package judgement has concluded from t. It returns
 // the checks of other exits that the effects begin. A check of the exit of t is left in t.check,
 // because it must wait until t has ended.
-func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (checks []*Check) {
+func (m *Manager) carryOut(t *Try, effects judgement.Effects, now time.Time) (checks []*Check) {
 	vendor := m.inventory.Vendor
 	for _, name := range effects.RefusedIDs {
 		vendor.GiveUp(vendor.Find(name))
@@ -47,7 +47,7 @@ func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (che
 
 // notify carries out the effects that do not depend on a particular try: it passes on learned
 // rates, asks for a report and wakes waiting requests.
-func (m *Manager) notify(effects evidence.Effects) {
+func (m *Manager) notify(effects judgement.Effects) {
 	for _, rate := range effects.Rates {
 		m.o.Pacing.Learn(rate.Key, rate.Limit)
 	}
@@ -97,7 +97,7 @@ func (t *Try) described() blocks.Request {
 // goes to the record of that part.
 func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 	r := t.request()
-	response := evidence.ClassResponse{
+	response := judgement.ClassResponse{
 		Request:     r.inClass(t.exit, t.sent),
 		URL:         r.Page.Path,
 		WasRejected: len(r.rejections) > 0,

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
 // obstacle is a reason why a request may not use an exit. Obstacles can be combined into a set.

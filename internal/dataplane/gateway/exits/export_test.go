@@ -1,6 +1,6 @@
 package exits
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 
 // RejectedTry returns the record of the rejection of t, which must have been judged.
 func (t *Try) RejectedTry() *blocks.RejectedTry { return t.suspicion.rejection }

@@ -10,15 +10,15 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/recall"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -75,7 +75,7 @@ type Manager struct {
 	inventory *inventory.Inventory
 	// view is the View of the inventory: what the operator has told the gateway.
 	view       *inventory.View
-	evidence   *evidence.Store
+	evidence   *judgement.Store
 	tries      openTries
 	silent     silentTries
 	waiting    waitingRequests
@@ -111,7 +111,7 @@ func New(o Options) *Manager {
 	m.poller = timing.NewPoller(o.Clock)
 	m.queuedControls = queuedControls{}
 	m.demand.byKey = map[demandKey]*demand{}
-	m.evidence = evidence.New(evidence.Options{
+	m.evidence = judgement.New(judgement.Options{
 		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost, IgnoreSpeed: o.IgnoreSpeed,
 		IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },
 		Trace:  o.Trace,

@@ -3,9 +3,9 @@ package exits
 import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
 )
 
 // Outcome is how a try has gone.

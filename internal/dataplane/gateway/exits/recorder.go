@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
 )
 
-// recorder passes the outcome of one try to package evidence, and collects the Findings that
+// recorder passes the outcome of one try to package judgement, and collects the Findings that
 // Try.Report returns.
 type recorder struct {
 	m       *Manager
@@ -119,8 +119,8 @@ func (r *recorder) recordReached() {
 	}
 }
 
-func (r *recorder) platformResponse() evidence.PlatformResponse {
-	return evidence.PlatformResponse{
+func (r *recorder) platformResponse() judgement.PlatformResponse {
+	return judgement.PlatformResponse{
 		Fields:  r.outcome.Fields,
 		Summary: r.outcome.Summary,
 		Sites:   r.m.o.Sites.Index(),
@@ -143,11 +143,11 @@ func (r *recorder) recordSpeed() {
 		}
 	}
 
-	response := evidence.Response{
+	response := judgement.Response{
 		Timing:   r.outcome.Timing,
 		Summary:  s,
 		Verified: req.Page.ServerName != "",
-		Renewal:  evidence.Renewal{Escapes: req.escapes, RejectedNew: req.rejectedNew == t.exit.Proxy},
+		Renewal:  judgement.Renewal{Escapes: req.escapes, RejectedNew: req.rejectedNew == t.exit.Proxy},
 	}
 	r.m.carryOut(t, r.m.evidence.Performance.Responded(&t.subject, &response, r.now), r.now)
 }

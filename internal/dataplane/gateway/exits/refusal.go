@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
 )
 
 // Refusal says why a request gets no exit.

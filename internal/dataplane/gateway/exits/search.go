@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/scopes"
 )
 
 // Search finds the exits for one request. It is not safe for concurrent use, and must not be copied

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
 // session lets the request use the cached lease of its session, or makes it wait for another

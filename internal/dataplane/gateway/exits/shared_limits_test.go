@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/exitstest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
 )
 
 func search(q *exits.Query) { q.Page.Path = "/search" + q.Page.Path }

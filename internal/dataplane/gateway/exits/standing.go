@@ -1,10 +1,10 @@
 package exits
 
 import (
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/scopes"
 )
 
 func (c *candidates) siteKey(namespace string) blocks.Key {

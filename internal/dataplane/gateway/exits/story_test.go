@@ -17,12 +17,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/exitstest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing"
 )
 
 func TestSweep_ForgetsAProxyThatIsGoneAndWasNotUsedSinceThePreviousOne(t *testing.T) {
@@ -43,8 +43,8 @@ func TestSweep_ForgetsAProxyThatIsGoneAndWasNotUsedSinceThePreviousOne(t *testin
 			start.Settings = &gatewayapi.Settings{Logins: []gatewayapi.Login{{Digest: sha256.Sum256(nil)}}}
 			m.Apply(&start, true)
 			now, exit := time.Now().Add(-time.Second), blocks.Exit{ID: "a", Name: "ns/a", Group: "pool", GroupSize: 10}
-			known := m.evidence.Sites.Open(&evidence.Subject{
-				Scope: evidence.Scope{Key: blocks.Key{Site: "shop.test"}}, Host: "shop.test", Principal: "team",
+			known := m.evidence.Sites.Open(&judgement.Subject{
+				Scope: judgement.Scope{Key: blocks.Key{Site: "shop.test"}}, Host: "shop.test", Principal: "team",
 			}, now)
 			known.Judge(blocks.Rejection{
 				Exit: exit, Sent: now,

@@ -8,10 +8,10 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing"
 )
 
 // ticket is the entry of a try in the queue of a rate-limited (paced) site.
@@ -68,7 +68,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 
 // obstaclesAsText returns a text that is equal for the requests of one client and tier for which
 // the same exits are eligible.
-func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
+func (c *candidates) obstaclesAsText(scope judgement.Scope) string {
 	text := strings.Join(c.failedProxies(), " ")
 	if c.inspected() {
 		text += "," + strings.Join(c.passedProxies(), " ")

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
 )
 
 // lowestTier goes through the tiers of the proxies in matching, the cheapest first, until a tier

@@ -5,13 +5,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 )
 
@@ -35,8 +35,8 @@ type Try struct {
 	lease *inventory.Lease
 	// session is nil unless the try belongs to a session.
 	session *inventory.Session
-	// subject describes the try to package evidence.
-	subject evidence.Subject
+	// subject describes the try to package judgement.
+	subject judgement.Subject
 	// platform is the key of the hosting platform whose rate limit the host shared when the try
 	// began, or zero.
 	platform blocks.Key
@@ -44,7 +44,7 @@ type Try struct {
 	// the rejection counts against the limit that the host shares with the other hosts of its
 	// hosting platform.
 	corroborated *platforms.Rejection
-	// generation is the proxy's evidence.Proxy.Generation when the try began. That value changes
+	// generation is the proxy's judgement.Proxy.Generation when the try began. That value changes
 	// when the proxy is found to rotate.
 	generation int
 	// stock has the spare connections to the proxy, as in transport.Route.
@@ -96,7 +96,7 @@ const (
 // is not under way yet.
 func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *inventory.Spec) *Try {
 	t := &Try{m: m, client: client, exit: e, spec: spec, generation: e.Proxy.Record.Generation()}
-	t.subject = evidence.Subject{
+	t.subject = judgement.Subject{
 		Principal: client.Principal,
 		Host:      host,
 		Spec:      &spec.Proxy,

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
 )
 
 // Apply applies one update from the operator. A snapshot replaces everything that the operator has
@@ -58,10 +58,10 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 }
 
 func (m *Manager) unbanLocked(orders []gatewayapi.Unban, now time.Time) {
-	var unbans []evidence.Unban
+	var unbans []judgement.Unban
 	for _, order := range orders {
 		if p := m.view.Proxy(order.Name); p != nil {
-			unbans = append(unbans, evidence.Unban{
+			unbans = append(unbans, judgement.Unban{
 				Proxy:  &p.Spec.Proxy,
 				Target: order.Target,
 				Site:   m.view.SiteOf(p.Spec.Namespace, order.Target).Key,

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -25,7 +25,7 @@ type suspicion struct {
 	began time.Time
 	// rotation is the test of whether the proxy rotates its address, for which the rejected
 	// connection is kept. It is nil if there is no reason for such a test.
-	rotation *evidence.RotationCheck
+	rotation *judgement.RotationCheck
 	// overlapping has the tries that shared the exit when the site refused this try, if the site
 	// had not yet served the exit's group. The verdict waits for those tries, because a site that
 	// limits connections sends its refusals sooner than its pages.
@@ -36,7 +36,7 @@ type suspicion struct {
 
 // newRotationCheck returns a test of whether the proxy of t rotates its address. It returns nil
 // unless the kind of rejection that t has got (sign) is a reason for such a test.
-func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationCheck {
+func newRotationCheck(t *Try, sign site.Sign, now time.Time) *judgement.RotationCheck {
 	if t.exit.Proxy.Rotation() != nil || !t.IsListed() {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (s *suspicion) judge(rejection blocks.Rejection, now time.Time) []*Check {
 
 // record fills in the remaining fields of the rejection, and passes it to the record of the try's
 // site, of its section of the site, or of its hosting platform.
-func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, evidence.Effects) {
+func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, judgement.Effects) {
 	m, t, req := s.t.m, s.t, s.t.request()
 	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
 		return s.recordWithoutLearning(rejection, now)
@@ -105,7 +105,7 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 		RefusedAsNewGroup:    isRefusedAsNewGroup,
 	})
 	if dismissed.Matched() {
-		return s.dismiss(rejection, dismissed), evidence.Effects{}
+		return s.dismiss(rejection, dismissed), judgement.Effects{}
 	}
 	return m.evidence.RecordRejection(&t.subject, rejection, now)
 }
@@ -129,7 +129,7 @@ func (s *suspicion) dismiss(rejection blocks.Rejection, dismissed rules.Decision
 // vendor's exit ID is replaced unless the request must keep it, because a new ID costs no time.
 func (s *suspicion) recordWithoutLearning(
 	rejection blocks.Rejection, now time.Time,
-) (*blocks.RejectedTry, evidence.Effects) {
+) (*blocks.RejectedTry, judgement.Effects) {
 	t := s.t
 	rejection.Request = t.described()
 	rejection.Origin.NoLearning = true // the Site may have changed during the try
@@ -152,7 +152,7 @@ func overlapping(t *Try) []*Try {
 
 func (s *suspicion) recordForID(rejection blocks.Rejection, now time.Time) {
 	t, r := s.t, s.t.request()
-	renewal, effects := t.m.evidence.Performance.RejectedID(&t.subject, evidence.IDRejection{
+	renewal, effects := t.m.evidence.Performance.RejectedID(&t.subject, judgement.IDRejection{
 		Rejection: rejection, Escaped: r.escapes, KeepsExit: r.keepsExit(), Load: t.exit.Proxy.Load(),
 	}, now)
 	r.escapes = renewal.Escapes

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )

@@ -1,6 +1,6 @@
 package exits
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 
 // IsPinned reports whether the client has chosen the proxy of t.
 func (t *Try) IsPinned() bool { return t.client.Pin != "" }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/send"
 )
 
 // stoppingWait is how long a request may stay queued while the command that epx run has started is

@@ -10,9 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
 )
 
 // Proxy is one instance of a proxy. It outlives its entry in the view while connections use it.
@@ -40,7 +40,7 @@ type Proxy struct {
 	// spare connection, and after each change of the proxy.
 	stock *transport.Stock
 	// Record is what the gateway's traffic has shown about the proxy.
-	Record evidence.Proxy
+	Record judgement.Proxy
 	// perGB repeats the price in the Spec. It is atomic because it is read while traffic is metered.
 	perGB atomic.Int64
 	// Removed says that the operator has removed this proxy, or has replaced it with a new instance.

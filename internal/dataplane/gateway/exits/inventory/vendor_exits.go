@@ -8,9 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -28,7 +28,7 @@ type VendorExit struct {
 	rotating.Exit
 	Proxy *Proxy
 	// Record is what the gateway's traffic has shown about the exit.
-	Record evidence.VendorID
+	Record judgement.VendorID
 
 	principal string
 	// host is the target host for which the gateway has created the exit. It is empty for the exit
