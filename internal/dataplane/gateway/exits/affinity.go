@@ -6,7 +6,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
 // Affinity keeps requests without a session on the exit of an earlier request, while that exit
@@ -86,32 +85,32 @@ func (c *chooser) affinity() *Affinity {
 func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 	c.following = affinityResult{}
 	e, found := c.find(a.exit)
-	if !found || !c.isEligible(e, forReturn) {
+	if !found || !c.isOpen(e, forReturn) {
 		c.lose(a)
 		return choice{}, false
 	}
-	if !c.isEligible(e, wrongTier|tooCostly|passed|passedID) { // the exit works, and only this URL is tried elsewhere
+	if !c.isOpen(e, wrongTier|tooCostly|passed|passedID) { // the exit works, and only this URL is tried elsewhere
 		return choice{}, false
 	}
 
 	closed := e.Proxy.ClosedBudget(c.client.Payer(), c.now)
-	standing := c.standing(e)
-	pause := c.pauseOf(e.Proxy, standing)
-	mayWait := a.until.IsZero() || standing.Until.Before(a.until)
+	s := c.standing(e, heldBack, forTry)
+	pause := c.pauseOf(e.Proxy, s)
+	mayWait := a.until.IsZero() || s.until.Before(a.until)
 	switch {
 	case closed != nil && closed.Status(c.now).State == budget.Unfunded:
 		return c.awaitBudget(closed), true
 	case closed != nil:
-	case standing.Access == blocks.Open && !e.Proxy.Capped:
+	case s.access == open && !e.Proxy.Capped:
 		c.following.exit = e
 		return useTry(c.begin(e.Proxy, nil)), true
 	case c.request.Page.BestEffort, !mayWait:
-	case standing.Access == blocks.Open:
+	case s.access == open:
 		c.following.exit = e
 		return choice{action: ask}, true
-	case standing.Access == blocks.AwaitsControl:
+	case s.obstacle == checking:
 		return c.awaitCheck(), true
-	case standing.Access == blocks.AwaitsTest && !standing.Unusable && !standing.Until.After(c.forPause(pause)):
+	case s.obstacle == paused && !s.neverWorked && !s.until.After(c.forPause(pause)):
 		return c.awaitPause(pause), true
 	}
 
@@ -128,7 +127,7 @@ func (c *chooser) followWithin(p *inventory.Proxy) bool {
 		e = anyExitOf(p)
 	}
 	c.following = affinityResult{exit: e}
-	return c.isEligible(e, forReturn|heldBack)
+	return c.isOpen(e, forReturn|heldBack)
 }
 
 func (c *chooser) lose(a *Affinity) {

@@ -91,7 +91,7 @@ func (c *chooser) passOverAhead(p *inventory.Proxy, proxies *inventory.TierList,
 	}
 
 	other := c.pickIn(p.Tier, proxies, func(other *inventory.Proxy) bool { return !isOpened(other) && suits(other) })
-	if other == nil || other.Load() > p.Load() || c.isSecondChoice(other) || c.isAvoided(other) {
+	if other == nil || other.Load() > p.Load() || !c.isOpen(anyExitOf(other), forFirstChoice) {
 		return p
 	}
 	return other
@@ -178,11 +178,11 @@ func (o *aheadOpener) open(order *aheadOrder, now time.Time) {
 	t := m.newTry(r.Client, r.Host, anyExitOf(p), p.Spec)
 	t.purpose = forInspection
 	t.subject.Site = m.view.SiteOf(p.Spec.Namespace, r.Host)
-	route, standing := t.Route(), c.standing(t.exit)
+	route, atSite := t.Route(), c.availability(t.exit)
 
 	// OpenStock is nil if an unused connection could cost money or exceed a cap.
 	isFree := e.stock != nil && p.Rotation() == nil
-	needsTest := standing.Test || standing.Trial
+	needsTest := atSite.Test || atSite.Trial
 	switch {
 	case isFree && !needsTest && !route.Mirrors && m.o.Opener.WantsAhead(r.Page.server(), &route):
 		p.GiveWay()
@@ -198,11 +198,11 @@ func (o *aheadOpener) open(order *aheadOrder, now time.Time) {
 // pick returns the proxy of the tier that the request of c would get now, unless that is a last
 // choice or is in use for the host. It skips the entries of a list that keep failing.
 func (o *aheadOpener) pick(c *candidates, tier policy.Tier) *inventory.Proxy {
-	isUsable := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }
+	isUsable := func(p *inventory.Proxy) bool { return c.isOpen(anyExitOf(p), forRequest|heldBack) }
 	for _, proxies := range c.m.view.ClassOf(c.client).ByTier(policy.Only(tier)) {
 		for range maxSkipped {
 			p := c.pickIn(tier, proxies, isUsable)
-			if p == nil || c.isAvoided(p) || c.isSecondChoice(p) || o.isInUse(p, c.request.Host) {
+			if p == nil || !c.isOpen(anyExitOf(p), forFirstChoice) || o.isInUse(p, c.request.Host) {
 				return nil
 			}
 			if !p.Spec.InList() || !p.Record.Ahead.SkipsRound(c.request.Host) {

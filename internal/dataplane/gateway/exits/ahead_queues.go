@@ -41,7 +41,7 @@ func (e *nextExit) suits(c *candidates, tier policy.Tier, isUsable proxyTest) bo
 	if e.cancel != nil || e.isTaken || p.Tier != tier || !isSameServer {
 		return false
 	}
-	return c.isEligible(anyExitOf(p), forUseWithoutLease) && isUsable(p) && !c.isSecondChoice(p) && !c.isAvoided(p)
+	return c.isOpen(anyExitOf(p), forUseWithoutLease) && isUsable(p) && c.isOpen(anyExitOf(p), forFirstChoice)
 }
 
 // aheadQueues has the next exits of each principal and host. Those that have finished connecting are

@@ -5,7 +5,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
 // hasUntried reports whether a proxy that has neither failed nor refused the request could serve
@@ -21,7 +20,7 @@ func (c *candidates) hasUntried() bool {
 	tried := slices.Concat(c.failedProxies(), c.passedProxies())
 	slices.Sort(tried)
 	for _, name := range slices.Compact(tried) {
-		if p := c.m.view.Proxy(name); p != nil && c.isEligible(anyExitOf(p), unseen|unwanted|wrongTier|tooCostly) {
+		if p := c.m.view.Proxy(name); p != nil && c.isOpen(anyExitOf(p), unseen|unwanted|wrongTier|tooCostly) {
 			untried--
 		}
 	}
@@ -60,7 +59,7 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 // is over. p must be one of the proxies that match the client (its inventory.Class).
 func isUnrefused(c *candidates, p *inventory.Proxy) bool {
 	e := anyExitOf(p)
-	return c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Availability(c.m.view.Describe(e), c.now))
+	return c.isOpen(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Availability(c.m.view.Describe(e), c.now))
 }
 
 // hasBetterExit reports whether the tier of t has another free exit that the site has served, or
@@ -68,7 +67,7 @@ func isUnrefused(c *candidates, p *inventory.Proxy) bool {
 func (c *candidates) hasBetterExit(t *Try) bool {
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(t.spec.Tier)) {
 		isOther := p != t.exit.Proxy || t.exit.Vendor != nil
-		if e := anyExitOf(p); isOther && c.isEligible(e, forMember|heldBack) && !c.standing(e).OnlyRejected {
+		if e := anyExitOf(p); isOther && c.isOpen(e, forMember|heldBack) && !c.availability(e).OnlyRejected {
 			return true
 		}
 	}
@@ -79,8 +78,7 @@ func (c *candidates) hasBetterExit(t *Try) bool {
 // has since turned out to have caused the refusal.
 func (c *candidates) passedExitIsAtFault() bool {
 	return slices.ContainsFunc(c.need.Exclusions.Unproven, func(t *Try) bool {
-		return t.exit.Proxy.Removed || c.standing(t.exit).Access > blocks.AwaitsControl ||
-			!c.isEligible(t.exit, inCooldown)
+		return t.exit.Proxy.Removed || !c.isOpen(t.exit, heldBack&^checking) || !c.isOpen(t.exit, inCooldown)
 	})
 }
 
@@ -88,7 +86,7 @@ func (c *candidates) passedExitIsAtFault() bool {
 // may have caused the refusal. Unlike passedExitIsAtFault, it also counts an exit that control
 // requests are still testing.
 func (c *candidates) passedExitMayBeAtFault() bool {
-	isHeldBack := func(t *Try) bool { return !c.isEligible(t.exit, heldBack) }
+	isHeldBack := func(t *Try) bool { return !c.isOpen(t.exit, heldBack) }
 	return slices.ContainsFunc(c.need.Exclusions.Unproven, isHeldBack) || c.passedExitIsAtFault()
 }
 

@@ -82,15 +82,15 @@ func (c *chooser) beginInspection(t *Try) {
 }
 
 func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission) {
-	page, standing := &c.request.Page, known.Availability(c.m.view.Describe(e), c.now)
+	page, atSite := &c.request.Page, known.Availability(c.m.view.Describe(e), c.now)
 	if !c.need.LastResort {
-		a.testsPlatform = c.platformStanding(e).Test
-		isHeldBack := standing.Test || standing.Trial || a.testsPlatform
+		a.testsPlatform = c.platformAvailability(e).Test
+		isHeldBack := atSite.Test || atSite.Trial || a.testsPlatform
 		a.isTest = isHeldBack && !page.BestEffort
 		a.loginLimited = page.Login != 0 && known != nil && known.LimitsLogin(c.client.Principal, page.Login)
 	}
 
-	test := c.scopeTest(e, standing)
+	test := c.scopeTest(e, atSite)
 	if a.loginLimited && c.mayTestPath(e) {
 		test.by = scopes.ByPath
 	}
@@ -108,14 +108,14 @@ func (t *Try) beginTest() bool {
 	defer m.mu.Unlock()
 
 	now, e := m.o.Clock.Now(), m.view.Describe(t.exit)
-	standing := t.known().Availability(e, now).For(t.client.Principal)
+	atSite := t.known().Availability(e, now).For(t.client.Principal)
 	if t.admission.testsScope() &&
 		m.evidence.Sites.Scopes(t.subject.SiteKey()).BeginTest(new(t.request().inClass(t.exit, now)),
 			t.admission.scopeTest) {
 		return true
 	}
 
-	isOpen := !t.admission.testsScope() && standing.Access == blocks.Open
+	isOpen := !t.admission.testsScope() && atSite.Access == blocks.Open
 	if isOpen && t.admission.testsPlatform {
 		isOpen = m.evidence.BeginPlatformTest(&t.subject, e, now)
 	}
@@ -125,10 +125,10 @@ func (t *Try) beginTest() bool {
 		return false
 	}
 
-	t.admission.isTrial = standing.Trial
-	if standing.Test || standing.Trial {
+	t.admission.isTrial = atSite.Trial
+	if atSite.Test || atSite.Trial {
 		c := &t.search.chooser
-		mayBuy := standing.Trial && e.Replaceable && !c.at(now).takeSurvey(policy.AllTiers, c.need.Exclusions).groupLeft
+		mayBuy := atSite.Trial && e.Replaceable && !c.at(now).takeSurvey(policy.AllTiers, c.need.Exclusions).groupLeft
 		m.record(t, blocks.Sending{Exit: e, MayBuy: mayBuy}, now)
 	}
 	return true
@@ -167,16 +167,16 @@ func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
 		e := inventory.Exit{Proxy: idle.Proxy, Vendor: idle}
 		// The pacing queue checks the exit's eligibility again. If the two checks disagreed, the
 		// request would choose again for ever.
-		if idle.HasExpired(c.now) || !e.IsCurrent() || !c.isEligible(e, passedID|heldBack) {
+		if idle.HasExpired(c.now) || !e.IsCurrent() || !c.isOpen(e, passedID|heldBack) {
 			continue
 		}
 
 		// A new exit ID of a rotating proxy costs little, so the request does not test a paused ID.
 		// After a rejection, it also skips an ID that keeps failing, or that has not worked at the
 		// site although other exits have.
-		standing := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
-		isRisky := standing.Unreliable && len(c.request.rejections) > 0
-		if standing.Access != blocks.AwaitsTest && !isRisky {
+		atSite := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
+		isRisky := atSite.Unreliable && len(c.request.rejections) > 0
+		if atSite.Access != blocks.AwaitsTest && !isRisky {
 			return idle
 		}
 	}

@@ -124,7 +124,7 @@ func (c *chooser) pinned() choice {
 		return refuse(PinUnknown)
 	}
 
-	switch c.eligible(anyExitOf(p), unseen|unwanted|unavailable|wrongTier|tooCostly) {
+	switch c.firstObstacle(anyExitOf(p), unseen|unwanted|unavailable|wrongTier|tooCostly) {
 	case noObstacle:
 	case unavailable:
 		return refuse(PinUnavailable)
@@ -160,7 +160,7 @@ func (c *chooser) unbound() choice {
 	matching := c.m.view.ClassOf(c.client)
 	// For a client with neither a session nor a pinned proxy, the class holds only proxies that it
 	// wants. Omitting the check Client.Wants saves a cache miss.
-	suits := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }
+	suits := func(p *inventory.Proxy) bool { return c.isOpen(anyExitOf(p), forRequest|heldBack) }
 	if sites := c.m.evidence.Sites; !c.inspected() && sites.CountBlocked() > 0 {
 		isUnblocked := func(p *inventory.Proxy) bool {
 			return suits(p) && !sites.Get(c.siteKey(p.Spec.Namespace)).Group(p.Spec.Group).Blocked

@@ -16,7 +16,7 @@
 //  4. If that conclusion suspects the exit, Try.AwaitVerdict (verdict.go) waits for the control
 //     requests of a Check (check.go).
 //
-// One function, candidates.eligible (eligible.go), says whether a request may use an exit.
+// One table (standing.go) says whether an exit is open for a request, a last choice, held or excluded.
 // choose.go has the order in which an exit is looked for:
 //
 //  1. A session resumes its lease (session.go) or moves for a cause (moves.go), and a redirect or a
@@ -36,7 +36,7 @@
 // Shortlists (shortlists.go) keep a search short where many exits are held back, and only the first
 // requests of a wait queue (wait_queues.go) search at all.
 //
-// A request for a paced site is then queued (turn.go). usable.go applies the same rules for epx
+// A request for a paced site is then queued (turn.go). usable.go reads the same table for epx
 // and the console.
 //
 // Only the methods of Manager, Search, Try, SecondTries and Check take the mutex, and the

@@ -11,11 +11,11 @@ import (
 // exit of an Affinity, it is never waited for, and it keeps no request from a cheaper tier.
 func (c *chooser) favoriteIn(tier policy.Tier, proxies *inventory.TierList, suits proxyTest) inventory.Exit {
 	isUsable := func(p *inventory.Proxy) bool {
-		return p.Tier == tier && c.isEligible(anyExitOf(p), unseen|unwanted|unavailable) && suits(p) &&
-			!c.isSecondChoice(p) && !c.isAvoided(p)
+		return p.Tier == tier && c.isOpen(anyExitOf(p), unseen|unwanted|unavailable) && suits(p) &&
+			c.isOpen(anyExitOf(p), forFirstChoice)
 	}
 
-	if e, found := c.find(c.request.Proven.name); found && isUsable(e.Proxy) && c.isEligible(e, heldBack) {
+	if e, found := c.find(c.request.Proven.name); found && isUsable(e.Proxy) && c.isOpen(e, heldBack) {
 		return c.passOverBusy(e, proxies, isUsable)
 	}
 
@@ -41,7 +41,7 @@ func (c *chooser) passOverBusy(e inventory.Exit, proxies *inventory.TierList, is
 	}
 
 	isProven := func(p *inventory.Proxy) bool {
-		return isUsable(p) && !c.mustNotTryOut(p) && !c.known(p.Spec.Namespace).MayLimit(p.Spec.ID)
+		return isUsable(p) && c.isOpen(anyExitOf(p), unproven) && !c.known(p.Spec.Namespace).MayLimit(p.Spec.ID)
 	}
 	if p := c.passOverAhead(c.pickIn(e.Proxy.Tier, proxies, isProven), proxies, isProven); p != nil && p.Load() == 0 {
 		return anyExitOf(p)
@@ -58,18 +58,4 @@ func countryOf(p *inventory.Proxy) string {
 func (c *candidates) mayLeaveCountry() bool {
 	s := c.m.inventory.Leases.SessionOf(c.request.Client, c.now)
 	return len(c.need.Exclusions.Failed) > 1 || s != nil && s.WasRejected()
-}
-
-func (c *candidates) avoidsAsLimited(p *inventory.Proxy) bool {
-	return c.request.AvoidsLimited && c.known(p.Spec.Namespace).MayLimit(p.Spec.ID)
-}
-
-// mustNotTryOut reports whether the request should leave p to other requests, because it cannot be
-// repeated and the site is not known to serve p.
-func (c *candidates) mustNotTryOut(p *inventory.Proxy) bool {
-	if c.request.Proven == (Ref{}) {
-		return false
-	}
-	standing := c.standing(anyExitOf(p))
-	return standing.Test || standing.Trial || !c.known(p.Spec.Namespace).HasServed(p.Spec.ID)
 }

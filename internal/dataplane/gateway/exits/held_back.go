@@ -6,7 +6,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -86,12 +85,12 @@ type pause struct {
 // isOutage reports whether the site is down, and has not said for how long.
 func (p pause) isOutage() bool { return !p.down.IsZero() && !p.stated }
 
-func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Availability) pause {
+func (c *candidates) pauseOf(p *inventory.Proxy, s standing) pause {
 	namespace := p.Spec.Namespace
 	site := cmp.Or(c.request.crawled.Platform().KeyIn(namespace), c.siteKey(namespace).Site)
 	overview := c.known(namespace).Overview()
 	return pause{
-		until: s.Until, stated: s.Stated, site: site, down: overview.DownSince, isReleased: overview.IsReleased,
+		until: s.until, stated: s.isStated, site: site, down: overview.DownSince, isReleased: overview.IsReleased,
 		hopeless: !overview.Reached && c.effort(namespace) != breadth.Full, namespace: namespace,
 	}
 }

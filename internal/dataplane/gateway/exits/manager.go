@@ -70,6 +70,8 @@ type Manager struct {
 	o       Options
 	started time.Time
 	poller  *timing.Poller
+	// standings is standingTable, which cannot be named by the functions that its own rows call.
+	standings []standingRow
 
 	mu        sync.Mutex
 	inventory *inventory.Inventory
@@ -102,10 +104,11 @@ type Manager struct {
 // (a snapshot).
 func New(o Options) *Manager {
 	m := &Manager{
-		o:       o,
-		started: o.Clock.Now(),
-		silent:  silentTries{},
-		waiting: newWaitingRequests(),
+		o:         o,
+		started:   o.Clock.Now(),
+		standings: standingTable,
+		silent:    silentTries{},
+		waiting:   newWaitingRequests(),
 	}
 	m.ahead.m = m
 	m.poller = timing.NewPoller(o.Clock)

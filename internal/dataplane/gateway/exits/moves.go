@@ -16,27 +16,27 @@ func (c *candidates) reasonToLeave(e inventory.Exit) gatewayapi.MoveCause {
 	switch {
 	case id != nil && id.IsBroken():
 		return gatewayapi.MovedBroken
-	case isRefused(c.standing(e)):
+	case !c.isOpen(e, refusedBySite):
 		return gatewayapi.MovedRejected
-	case !c.isEligible(e, inCooldown):
+	case !c.isOpen(e, inCooldown):
 		return gatewayapi.MovedCooldown
 	case p.Removed:
 		return gatewayapi.MovedGone
 	case p.Spec.Unhealthy:
 		return gatewayapi.MovedBroken
-	case !c.isEligible(e, outOfService):
+	case !c.isOpen(e, outOfService):
 		return gatewayapi.MovedDraining
 	case id != nil && id.HasExpired(c.now):
 		return gatewayapi.MovedExpired
-	case !c.isEligible(e, unpaid):
+	case !c.isOpen(e, unpaid):
 		return gatewayapi.MovedBudget
 	case id != nil && id.WasGivenUp():
 		return gatewayapi.MovedRejected
-	case c.request.leaving != nil && c.request.leaving.exit == e && !c.isEligible(e, failed):
+	case c.request.leaving != nil && c.request.leaving.exit == e && !c.isOpen(e, failed):
 		return gatewayapi.MovedBroken
-	case !c.isEligible(e, failed|wrongTier) && c.need.Responded:
+	case !c.isOpen(e, failed|wrongTier) && c.need.Responded:
 		return gatewayapi.MovedRejected
-	case !c.isEligible(e, failed):
+	case !c.isOpen(e, failed):
 		return gatewayapi.MovedBroken
 	}
 	return ""

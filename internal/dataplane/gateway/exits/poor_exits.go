@@ -50,7 +50,7 @@ func poorExitsIn(c *candidates, tier policy.Tier) (names []string) {
 // if p is not known to be slow. The result is infinite for a proxy that has just failed, or that
 // the site has refused in an earlier crawl.
 func slownessOf(c *candidates, p *inventory.Proxy) float64 {
-	if c.isAvoided(p) || c.wasRefusedEarlier(p) {
+	if !c.isOpen(anyExitOf(p), failing) || c.wasRefusedEarlier(p) {
 		return math.Inf(1)
 	}
 	return c.m.evidence.Performance.SlownessForSession(c.siteKey(p.Spec.Namespace), p.Tier, p.Spec.ID)

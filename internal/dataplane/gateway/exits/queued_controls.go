@@ -60,7 +60,7 @@ func isBetterOffElsewhere(t *Try, now time.Time) bool {
 	c := t.candidates(now)
 	for p := range t.m.view.ClassOf(c.client).Members(policy.Only(t.spec.Tier)) {
 		isIdle := p.Load() == 0
-		if p != t.exit.Proxy && (isIdle || isLate) && c.isEligible(anyExitOf(p), forUseWithoutLease) {
+		if p != t.exit.Proxy && (isIdle || isLate) && c.isOpen(anyExitOf(p), forUseWithoutLease) {
 			return true
 		}
 	}

@@ -19,9 +19,9 @@ type scopeTest struct {
 	due time.Time
 }
 
-func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Availability) scopeTest {
+func (c *candidates) scopeTest(e inventory.Exit, atSite blocks.Availability) scopeTest {
 	mayBeTest := c.request.crawled != nil && !c.request.isHypothetical && len(c.beside) == 0
-	if standing.Access < blocks.AwaitsTest || !mayBeTest {
+	if atSite.Access < blocks.AwaitsTest || !mayBeTest {
 		return scopeTest{}
 	}
 
@@ -29,9 +29,9 @@ func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Availability) s
 	switch {
 	case mayTestOwner && !at.After(c.now):
 		return scopeTest{by: scopes.ByOwner}
-	case standing.Access == blocks.AwaitsTest && c.mayTestPath(e):
+	case atSite.Access == blocks.AwaitsTest && c.mayTestPath(e):
 		return scopeTest{by: scopes.ByPath}
-	case mayTestOwner && (at.Before(standing.Until) || standing.Access == blocks.Excluded):
+	case mayTestOwner && (at.Before(atSite.Until) || atSite.Access == blocks.Excluded):
 		return scopeTest{due: at}
 	}
 	return scopeTest{}

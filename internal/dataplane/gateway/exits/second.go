@@ -53,9 +53,9 @@ func (c *chooser) sameExit() choice {
 
 func (c *candidates) mayJoin(first *Try) bool {
 	if first.session == nil {
-		return c.isEligible(first.exit, forUseWithoutLease)
+		return c.isOpen(first.exit, forUseWithoutLease)
 	}
-	return c.mayUseLease(first.lease) && c.isEligible(first.exit, heldBack)
+	return c.mayUseLease(first.lease) && c.isOpen(first.exit, heldBack)
 }
 
 // SharesExit reports whether t and other go through the same exit.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
 // session lets the request use the cached lease of its session, or makes it wait for another
@@ -39,7 +38,7 @@ func (c *chooser) resume(mayAsk bool) choice {
 		return c.awaitBudget(closed)
 	case slices.Contains(c.request.Barred, p.Spec.Namespace): // one refused URL must not move the session
 		return refuse(Barred)
-	case c.eligible(l.Exit, outOfService|tooCostly) == tooCostly: // one tunnel must not move the session
+	case c.firstObstacle(l.Exit, outOfService|tooCostly) == tooCostly: // one tunnel must not move the session
 		return refuse(PricedPerRequest)
 	case c.mustNotMove(p):
 		return refuse(NothingFree)
@@ -59,29 +58,29 @@ func (c *chooser) mustNotMove(p *inventory.Proxy) bool {
 	if !c.request.Page.BestEffort {
 		return false
 	}
-	worksForOtherHosts := c.isEligible(anyExitOf(p), outOfService) && !c.m.view.CooldownOf(p, "", c.now).Active()
-	return worksForOtherHosts && !c.isEligible(anyExitOf(p), wrongTier|inCooldown)
+	worksForOtherHosts := c.isOpen(anyExitOf(p), outOfService) && !c.m.view.CooldownOf(p, "", c.now).Active()
+	return worksForOtherHosts && !c.isOpen(anyExitOf(p), wrongTier|inCooldown)
 }
 
 // mayUseLease reports whether l is valid and the request may use its exit. The exit can still be
 // held back for the site, for example by a pause, a block or a pending check.
 func (c *candidates) mayUseLease(l *inventory.Lease) bool {
 	hasOutdatedID := c.inSession() && !l.Exit.IsCurrent()
-	return !l.HasExpired(c.now) && !hasOutdatedID && c.isEligible(l.Exit, forLease)
+	return !l.HasExpired(c.now) && !hasOutdatedID && c.isOpen(l.Exit, forLease)
 }
 
 // useLease starts a try under l, unless the request is inspected and the exit of l is held back for
 // its site, for example by a pause, a block or a pending check.
 func (c *chooser) useLease(l *inventory.Lease) choice {
-	switch standing := c.standing(l.Exit); {
-	case standing.Access == blocks.Open:
+	switch s := c.standing(l.Exit, heldBack, forTry); {
+	case s.access == open:
 		return useTry(c.begin(l.Exit.Proxy, l))
-	case !c.inSession(), isRefused(standing):
+	case !c.inSession(), s.obstacle&refusedBySite != 0:
 		c.m.inventory.Leases.DropIfUnused(l)
 		return choice{action: ask}
-	case standing.Access == blocks.AwaitsControl:
+	case s.obstacle == checking:
 		return c.awaitCheck()
 	default:
-		return c.awaitPause(c.pauseOf(l.Exit.Proxy, standing))
+		return c.awaitPause(c.pauseOf(l.Exit.Proxy, s))
 	}
 }

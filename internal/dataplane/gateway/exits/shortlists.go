@@ -6,7 +6,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -82,18 +81,11 @@ func (s *tierSearch) key() shortlistKey {
 // from p, and until when (an inventory.HoldTest). It ignores obstacles that concern only this
 // request, and those that end within a moment.
 func (s *tierSearch) isHeld(p *inventory.Proxy) (until time.Time, _ bool) {
-	c, e := s.c, anyExitOf(p)
-	if c.isInCooldown(e) {
-		return c.cooldowns.Of(e, c.now).Until, true
-	}
-
-	switch standing := c.standing(e); standing.Access {
-	case blocks.AwaitsControl:
+	switch found := s.c.standing(anyExitOf(p), forShortlist, s.use); found.obstacle {
+	case noObstacle, checking:
 		return time.Time{}, false
-	case blocks.AwaitsTest:
-		return standing.Until, standing.Until.After(c.now)
-	case blocks.Open:
-		return time.Time{}, c.isRiskyFor(s.use, standing) || c.isAvoided(p)
+	case inCooldown, paused:
+		return found.until, found.until.After(s.c.now)
 	default:
 		return time.Time{}, true
 	}
@@ -119,7 +111,7 @@ func (s *tierSearch) pick(proxies *inventory.TierList, preferred proxyTest) *inv
 	c := s.c
 	if s.shortlist != nil {
 		if p := s.shortlist.Pick(func(p *inventory.Proxy) bool {
-			return preferred(p) && !c.isAvoided(p)
+			return preferred(p) && c.isOpen(anyExitOf(p), failing)
 		}, s.isHeld); p != nil {
 			return p
 		}
@@ -130,7 +122,7 @@ func (s *tierSearch) pick(proxies *inventory.TierList, preferred proxyTest) *inv
 		passed++
 		return preferred(p)
 	})
-	if p != nil && (s.shortlist != nil || passed > longSearch) && !c.isAvoided(p) {
+	if p != nil && (s.shortlist != nil || passed > longSearch) && c.isOpen(anyExitOf(p), failing) {
 		s.foundInTier(passed)
 	}
 	return p

@@ -9,7 +9,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -215,7 +214,7 @@ func (c *candidates) takeSurvey(tiers policy.Tiers, excluded Exclusions) *survey
 	s, inAnyTier := &survey{expires: c.now.Add(maxSurveyLifetime)}, *c
 	inAnyTier.need = &Need{TunnelTest: c.need.TunnelTest, Exclusions: excluded}
 	for p := range c.m.view.ClassOf(c.client).Members(tiers) {
-		switch found := inAnyTier.eligible(anyExitOf(p), forMember); found {
+		switch found := inAnyTier.firstObstacle(anyExitOf(p), forMember); found {
 		case unwanted, wrongTier, tooCostly:
 		case unpaid:
 			s.unpaid = cmp.Or(s.unpaid, p.ClosedBudget(c.client.Payer(), c.now))
@@ -236,12 +235,12 @@ func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) 
 		s.refusingSite = c.siteKey(p.Spec.Namespace).Site
 	}
 
-	standing := c.standing(anyExitOf(p))
-	if standing.Access == blocks.GroupBlocked {
-		s.trial = timing.Earliest(s.trial, standing.Until)
+	atSite := c.standing(anyExitOf(p), heldBack, forTry)
+	if atSite.obstacle == groupBlocked {
+		s.trial = timing.Earliest(s.trial, atSite.until)
 	}
-	if standing.Access != blocks.Open {
-		s.expireAt(standing.Until, c.now)
+	if atSite.access != open {
+		s.expireAt(atSite.until, c.now)
 	}
 
 	switch {
@@ -254,18 +253,17 @@ func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) 
 			s.decisive.replacing = p.Spec.Name
 		}
 	case found != noObstacle:
-	case standing.Access == blocks.Open, c.inSession() && !isRefused(standing):
+	case atSite.access == open, c.inSession() && atSite.obstacle&refusedBySite == 0:
 		// a session waits for its exit rather than move
 		s.open = true
 	default:
-		if standing.Access == blocks.AwaitsControl {
+		if atSite.obstacle == checking {
 			s.suspected = true
 			s.decisive.suspected = p.Spec.Name
 		}
-		worthWaiting := standing.Access == blocks.AwaitsTest &&
-			(!standing.Unusable || len(c.need.Exclusions.Passed) == 0)
-		if worthWaiting && (s.pause.until.IsZero() || standing.Until.Before(s.pause.until)) {
-			s.pause = c.pauseOf(p, standing)
+		worthWaiting := atSite.obstacle == paused && (!atSite.neverWorked || len(c.need.Exclusions.Passed) == 0)
+		if worthWaiting && (s.pause.until.IsZero() || atSite.until.Before(s.pause.until)) {
+			s.pause = c.pauseOf(p, atSite)
 			s.decisive.pause = p.Spec.Name
 		}
 		if len(s.avoid) < maxAvoided {

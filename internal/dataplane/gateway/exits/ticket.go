@@ -156,7 +156,7 @@ func (k *ticket) suits(p *inventory.Proxy) bool {
 	switch t, c := k.t, k.candidates; {
 	case !k.keepsExit:
 		return p.Spec.Namespace == t.spec.Namespace && p.Rotation() == nil &&
-			c.isEligible(anyExitOf(p), forUseWithoutLease)
+			c.isOpen(anyExitOf(p), forUseWithoutLease)
 	case t.WasCut():
 		return false
 	case c == nil:
@@ -174,9 +174,9 @@ func (c *candidates) mayKeepExit(t *Try) bool {
 	defer func() { c.ownLoad = 0 }()
 
 	if t.lease == nil {
-		return c.isEligible(t.exit, forUseWithoutLease)
+		return c.isOpen(t.exit, forUseWithoutLease)
 	}
-	return c.mayUseLease(t.lease) && c.isEligible(t.exit, heldBack)
+	return c.mayUseLease(t.lease) && c.isOpen(t.exit, heldBack)
 }
 
 func pacedExit(e inventory.Exit) pacing.Exit {
@@ -211,7 +211,7 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	var proxies []*inventory.Proxy
 	if search.shortlist != nil {
 		proxies = search.shortlist.Take(most, func(p *inventory.Proxy) bool {
-			return k.suits(p) && !k.isLastChoice(p)
+			return k.suits(p) && k.prefers(p)
 		}, search.isHeld)
 	}
 	arePreferred := len(proxies) > 0
@@ -239,7 +239,7 @@ func (k *ticket) offerRested(most int) (offered []pacing.Exit, more bool) {
 }
 
 // searchTier returns up to most proxies of the tier that suit k. They are either all preferred, or
-// all proxies that are used only because no preferred proxy is left (see isLastChoice).
+// all proxies that are used only because no preferred proxy is left.
 func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy, arePreferred bool) {
 	c := k.candidates
 	var preferred, others []*inventory.Proxy
@@ -248,7 +248,7 @@ func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy,
 		seen++
 		switch {
 		case !k.suits(p):
-		case k.isLastChoice(p):
+		case !k.prefers(p):
 			others = append(others, p)
 		default:
 			preferred = append(preferred, p)
@@ -269,12 +269,8 @@ func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy,
 	return preferred, true
 }
 
-// isLastChoice reports whether p has failed recently, has stopped responding, or will probably be
-// rejected.
-func (k *ticket) isLastChoice(p *inventory.Proxy) bool {
-	c := k.candidates
-	isFailing := c.isAvoided(p) || c.avoidsAsLimited(p) || p.Record.Backlog.IsStalled(c.request.Host, c.now)
-	return isFailing || c.isDistrusted(p) || c.mustNotTryOut(p) || c.isRiskyFor(k.searchUse(), c.standing(anyExitOf(p)))
+func (k *ticket) prefers(p *inventory.Proxy) bool {
+	return k.candidates.firstRow(anyExitOf(p), forTurn, k.searchUse()).access == open
 }
 
 func (k *ticket) searchUse() searchUse {

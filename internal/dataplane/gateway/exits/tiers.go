@@ -63,7 +63,7 @@ func (c *chooser) otherFamily(
 		return nil
 	}
 	return c.pickIn(tier, proxies, func(p *inventory.Proxy) bool {
-		return p.Spec.IPv6 != misrouted.spec.IPv6 && suits(p) && !c.isAvoided(p)
+		return p.Spec.IPv6 != misrouted.spec.IPv6 && suits(p) && c.isOpen(anyExitOf(p), failing)
 	})
 }
 

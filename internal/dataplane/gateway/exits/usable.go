@@ -5,16 +5,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-const (
-	// forViews is the set of obstacles that Unusable checks: all but those that depend on one client or
-	// request. It is written as a complement, so that it includes each obstacle that is added later.
-	forViews = ^(unseen | unwanted | needsLease | tooCostly)
-	// maxViewChecks bounds the pairs of a host and a proxy that one call of Unusable looks at.
-	maxViewChecks = 100_000
-)
+// maxViewChecks bounds the pairs of a host and a proxy that one call of Unusable looks at.
+const maxViewChecks = 100_000
 
 // Unusable returns, for each host, the available proxies that a request would not use, with their
 // causes. An empty principal stands for all principals. Unusable holds the mutex for one host at a
@@ -52,8 +46,10 @@ func (m *Manager) unusableFor(principal, host string) (names []string, causes []
 	}
 
 	for p := range m.view.Proxies() {
-		if p.Spec.Available && !slices.ContainsFunc(crawls, func(c *candidates) bool { return c.skips(p) == "" }) {
-			names, causes = append(names, p.Spec.Name), append(causes, crawls[0].skips(p))
+		isOpen := func(c *candidates) bool { return c.isOpen(anyExitOf(p), forViews) }
+		if p.Spec.Available && !slices.ContainsFunc(crawls, isOpen) {
+			names = append(names, p.Spec.Name)
+			causes = append(causes, crawls[0].firstRow(anyExitOf(p), forViews, forTry).shownAs)
 		}
 	}
 	return names, causes, len(crawls) * m.view.Available()
@@ -87,28 +83,4 @@ func (m *Manager) ordinaryRequest(principal, host string, now time.Time) *candid
 	s.request.crawled = m.evidence.Breadth.Find(principal, host)
 	s.request.isHypothetical = true
 	return s.chooser.at(now)
-}
-
-// skips says why p gets no share of the requests that reach its tier, or returns "". A proxy gets none
-// if it is used only when no other is left, or if the site has blocked its group of proxies and it may
-// only carry the trial request that tests the block.
-func (c *candidates) skips(p *inventory.Proxy) gatewayapi.SkipCause {
-	found, standing := c.eligible(anyExitOf(p), forViews), c.standing(anyExitOf(p))
-	switch {
-	case found == wrongTier:
-		return gatewayapi.SkipsForTier
-	case found == unpaid:
-		return gatewayapi.SkipsForBudget
-	case found == inCooldown:
-		return gatewayapi.SkipsForCooldown
-	case isRefused(standing), standing.Trial:
-		return gatewayapi.SkipsRefused
-	case found == heldBack, isPausedByVendor(c, p):
-		return gatewayapi.SkipsPaused
-	case standing.Rests:
-		return gatewayapi.SkipsResting
-	case found != noObstacle, c.isSecondChoice(p), c.isAvoided(p):
-		return gatewayapi.SkipsFailing
-	}
-	return ""
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
 // This file lets requests wait for a vendor's own limit. vendor_pauses.go says for how long.
@@ -27,11 +26,6 @@ func vendorPauseEnd(c *candidates, proxyID string) time.Time {
 		return policy.Later(end, c.request.limitedUntil)
 	}
 	return end
-}
-
-// isPausedByVendor reports whether the request would have to wait for the vendor of p.
-func isPausedByVendor(c *candidates, p *inventory.Proxy) bool {
-	return c.m.vendorPauses.any() && vendorPauseEnd(c, p.Spec.ID).After(c.now)
 }
 
 // recordVendorsLimit records the outcome of a failed try if the vendor has reported a limit of its

@@ -74,10 +74,10 @@ func obstacleFor(t *testing.T, use obstacle, change func(*eligibility)) obstacle
 	m.Apply(&e.update, false)
 	search.Begin(m, e.query)
 	search.chooser.setNeed(&e.need)
-	return search.chooser.at(time.Now()).eligible(anyExitOf(m.view.Proxy("ns/a")), use)
+	return search.chooser.at(time.Now()).firstObstacle(anyExitOf(m.view.Proxy("ns/a")), use)
 }
 
-func TestEligible_NamesWhatKeepsARequestFromAnExit(t *testing.T) {
+func TestStanding_NamesWhatKeepsARequestFromAnExit(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*eligibility)
 		// want has the results for a use without a lease, for a lease, and for the return of a login.
@@ -142,7 +142,7 @@ func TestEligible_NamesWhatKeepsARequestFromAnExit(t *testing.T) {
 		"a pinned request ignores cooldown": {
 			change: func(e *eligibility) { e.coolsDown("shop.test"); e.query.Client.Pin = "ns/a" },
 		},
-		"a paused exit keeps its users": {(*eligibility).pausesExit, [3]obstacle{heldBack}},
+		"a paused exit keeps its users": {(*eligibility).pausesExit, [3]obstacle{paused}},
 		"the last resort ignores a pause": {
 			change: func(e *eligibility) { e.pausesExit(); e.need.LastResort = true },
 		},
@@ -157,5 +157,21 @@ func TestEligible_NamesWhatKeepsARequestFromAnExit(t *testing.T) {
 				t.Errorf("got the obstacles %b, want %b", got, c.want)
 			}
 		})
+	}
+}
+
+func TestStanding_EachObstacleHasItsRowAndEachThatUsersCanMeetHasACause(t *testing.T) {
+	if last := standingTable[len(standingTable)-1].obstacle; last != failing {
+		t.Fatalf("the table ends with the obstacle %b", last)
+	}
+	// An ordinary first request meets none of these on an available proxy.
+	const ofOneRequest = unavailable | outOfService | failed | passed | passedID | unreliable | unproven | limited | slowForRequest
+	for i, row := range standingTable {
+		if row.obstacle != 1<<i {
+			t.Errorf("row %d has the obstacle %b", i, row.obstacle)
+		}
+		if isShown := row.obstacle&forViews&^ofOneRequest != 0; isShown != (row.shownAs != "") {
+			t.Errorf("row %d is shown as %q", i, row.shownAs)
+		}
 	}
 }

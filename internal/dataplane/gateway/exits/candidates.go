@@ -9,63 +9,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
-// obstacle is a reason why a request may not use an exit. Obstacles can be combined into a set.
-type obstacle uint16
-
-const noObstacle obstacle = 0
-
-// The obstacles, in the order in which eligible looks for them.
-const (
-	// unseen means that the client's password does not allow the proxy.
-	unseen obstacle = 1 << iota
-	// unwanted means that the client's user name does not select the proxy.
-	unwanted
-	// unavailable means that the proxy takes no new users.
-	unavailable
-	// outOfService means that even the present users of the proxy must leave it.
-	outOfService
-	// needsLease means that the proxy has a cap on concurrent leases, and so can be used only with
-	// a lease from the operator.
-	needsLease
-	// wrongTier means that the request has left the tier, or that a Site keeps the request from the
-	// tier or from the namespace.
-	wrongTier
-	// tooCostly means that the proxy has a price per request, which this request must not pay.
-	tooCostly
-	// unpaid means that a Budget which covers the proxy allows the principal no further spending.
-	unpaid
-	// failed means that the proxy has failed the request, or that its session has left the proxy
-	// (Exclusions.Failed).
-	failed
-	// passed means that the site has refused the request through the proxy (Exclusions.Passed).
-	passed
-	// passedID means that the site has refused the request through this exit ID of a rotating proxy
-	// (Exclusions.PassedIDs).
-	passedID
-	inCooldown
-	// heldBack means that the evidence about the site, such as a pause or a block, keeps the
-	// request from the exit for now.
-	heldBack
-)
-
-// The sets of obstacles that matter for each use of an exit.
-const (
-	// forRequest has the obstacles that matter for every use of an exit.
-	forRequest = wrongTier | tooCostly | unpaid | failed | passed | inCooldown
-	// forMember has the obstacles that matter for a proxy taken from the client's inventory.Class.
-	// The lists of a class have only proxies that are available and that the password allows.
-	forMember = unwanted | forRequest
-	// forUseWithoutLease has the obstacles that matter for a proxy that is used without a lease,
-	// and was not taken from the lists of the client's class.
-	forUseWithoutLease = unseen | unavailable | needsLease | forMember | heldBack
-	// forLease has the obstacles that matter for the exit of a lease. A session stays on a proxy
-	// that takes no new users, and waits for an exit that is held back.
-	forLease = unseen | outOfService | forMember
-	// forReturn has the obstacles that show that the exit of a login or a redirect no longer works.
-	// An obstacle that concerns only one URL must not move the login to another exit.
-	forReturn = unseen | unwanted | unavailable | failed | inCooldown
-)
-
 // candidates says which exits suit one request, given the results of its earlier tries (its Need). Call
 // its method named at after taking the Manager's mutex. It is then valid until the mutex is released.
 type candidates struct {
@@ -88,6 +31,10 @@ type candidates struct {
 	sharesSurvey bool
 	// ownLoad is how much of the load of the proxy that is being judged comes from the request itself.
 	ownLoad int
+	// atSite is what the evidence about the site says of the exit that is being judged, and use is what
+	// that exit is wanted for. firstRow sets both for the rows of standingTable.
+	atSite blocks.Availability
+	use    searchUse
 }
 
 // noNeed is the Need of a request that has not asked for an exit yet. Nothing changes it.
@@ -114,46 +61,6 @@ func (c *candidates) at(now time.Time) *candidates {
 	c.sharesSurvey = false
 	c.cooldowns = c.m.view.CooldownsFor(c.client, c.request.Host)
 	return c
-}
-
-// eligible returns the first obstacle that keeps the request from using the exit e, or noObstacle
-// if there is none. It tests only the obstacles whose bits are set in among. No other function
-// decides whether a request may use an exit.
-func (c *candidates) eligible(e inventory.Exit, among obstacle) obstacle {
-	switch p := e.Proxy; {
-	case among&unseen != 0 && !c.m.view.Sees(c.client, p):
-		return unseen
-	case among&unwanted != 0 && !c.client.Wants(p):
-		return unwanted
-	case among&unavailable != 0 && (!p.Spec.Available || p.Removed):
-		return unavailable
-	case among&outOfService != 0 && (!p.Spec.Serving || p.Removed):
-		return outOfService
-	case among&needsLease != 0 && p.Capped:
-		return needsLease
-	case among&wrongTier != 0 && !c.mayUseTierOf(p):
-		return wrongTier
-	case among&tooCostly != 0 && p.PerRequest && !mayPayPerRequest(c):
-		return tooCostly
-	case among&unpaid != 0 && p.ClosedBudget(c.client.Payer(), c.now) != nil:
-		return unpaid
-	case among&failed != 0 && c.hasFailed(p):
-		return failed
-	case among&passed != 0 && c.hasPassed(p):
-		return passed
-	case among&passedID != 0 && c.hasPassedID(e.Vendor):
-		return passedID
-	case among&inCooldown != 0 && c.isInCooldown(e):
-		return inCooldown
-	case among&heldBack != 0 && c.standing(e).Access != blocks.Open:
-		return heldBack
-	}
-	return noObstacle
-}
-
-// isEligible reports whether no obstacle in the set among keeps the request from e.
-func (c *candidates) isEligible(e inventory.Exit, among obstacle) bool {
-	return c.eligible(e, among) == noObstacle
 }
 
 // anyExitOf returns the exit of p if p is a fixed proxy. For a rotating proxy, the result stands
@@ -207,10 +114,6 @@ func (c *candidates) hasPassedID(id *inventory.VendorExit) bool {
 	return id != nil && slices.ContainsFunc(c.need.Exclusions.PassedIDs, func(t *Try) bool {
 		return t.exit.Vendor == id
 	})
-}
-
-func (c *candidates) isInCooldown(e inventory.Exit) bool {
-	return c.client.Pin == "" && c.cooldowns.Of(e, c.now).Active()
 }
 
 // failedProxies returns the names of the proxies that Exclusions.Failed still excludes.
