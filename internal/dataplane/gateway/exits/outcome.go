@@ -4,7 +4,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
 )
 
@@ -20,7 +20,7 @@ type Outcome struct {
 	Summary *site.Summary
 	// Fields has the response's header fields from which package platforms recognizes a hosting
 	// platform. It is set for the kind Inspected.
-	Fields platforms.Fields
+	Fields judgement.PlatformFields
 	// MayBeErrorPage says that the response may be the proxy's own page for a refused connection.
 	MayBeErrorPage bool
 

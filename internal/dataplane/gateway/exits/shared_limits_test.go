@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/exitstest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
 )
 
 func search(q *exits.Query) { q.Page.Path = "/search" + q.Page.Path }
@@ -95,7 +95,7 @@ func TestQuotaOfOneAPIKey_IsTestedByTheOtherKeys(t *testing.T) {
 	})
 }
 
-var shopify = platforms.FieldsOf(&message.Head{Fields: []message.Field{{Name: "X-ShopId", Value: "1"}}})
+var shopify = judgement.PlatformFieldsOf(&message.Head{Fields: []message.Field{{Name: "X-ShopId", Value: "1"}}})
 
 func atShop(i int) option { return at(fmt.Sprintf("shop%d.test", i)) }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 )
@@ -43,7 +42,7 @@ type Try struct {
 	// corroborated is the try's rejection as package platforms has recorded it. It is nil unless
 	// the rejection counts against the limit that the host shares with the other hosts of its
 	// hosting platform.
-	corroborated *platforms.Rejection
+	corroborated *judgement.PlatformRejection
 	// generation is the proxy's judgement.Proxy.Generation when the try began. That value changes
 	// when the proxy is found to rotate.
 	generation int

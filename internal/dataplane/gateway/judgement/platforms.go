@@ -6,8 +6,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/internal/platforms"
 )
+
+// PlatformFields has the header fields of a response that can name its hosting platform.
+type PlatformFields = platforms.Fields
+
+// PlatformFieldsOf returns those fields of a response, without copying them.
+var PlatformFieldsOf = platforms.FieldsOf
+
+// PlatformRejection is a rejection that counts against the limit of a hosting platform.
+type PlatformRejection = platforms.Rejection
 
 // PlatformResponse has the parts of a response that package platforms needs to find the hosts that
 // share the rate limit of a hosting platform.

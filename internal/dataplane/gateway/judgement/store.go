@@ -17,6 +17,11 @@
 // What is known about one proxy is in a Proxy (proxy.go), which its caller keeps beside the proxy
 // so that a pick needs no lookup. A RotationCheck (rotation.go) finds out whether an entry of a
 // list rotates.
+//
+// Events come in through the methods of Store, but some answers go out in the types of its parts:
+// blocks has the verdicts and what a site does with an exit, breadth the effort that a host is worth,
+// scopes the classes of requests, and quality the steps and the expected times of a try. A request
+// keeps those values between its tries, and reads them without the lock that guards the Store.
 package judgement
 
 import (
@@ -26,7 +31,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/internal/platforms"
 )
 
 // Options configure a Store. All are required, except IgnoreSpeed and Trace.

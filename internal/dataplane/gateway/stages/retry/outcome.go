@@ -11,8 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/tries"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/platforms"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
 )
 
@@ -82,7 +82,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	mayBeDeadLink := isUnmarkedError || summary.Outcome == site.Unreachable
 	found := r.report(exits.Outcome{
 		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary,
-		Fields: platforms.FieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
+		Fields: judgement.PlatformFieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
 		MayBeChance: !isNormal && mayBeErrorPage && r.state.mayBlameChance(quality.Connecting, transport.Sent),
 		Step:        quality.Connecting, Sign: summary.Sign,
 		NeedsHTTP2:       isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,
