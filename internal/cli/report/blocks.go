@@ -10,7 +10,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -75,7 +74,7 @@ func readBlocking(
 func (b blocking) withoutWrongRules(findings []client.SiteFinding) blocking {
 	explained := map[string]bool{}
 	for _, f := range findings {
-		if f.Conclusion == string(gatewayapi.RuleMatchesAll) {
+		if diagnosis.HidesBlocks(f) {
 			explained[f.Target] = true
 		}
 	}

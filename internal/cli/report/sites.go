@@ -55,24 +55,17 @@ func ReadTroubledSites(
 // Problems names the first few sites that need attention.
 func (sites TroubledSites) Problems() (problems []attention.Item) {
 	for _, site := range sites[:min(len(sites), mostNamed)] {
-		switch {
-		case len(site.Warnings) > 0:
-			// The text goes to the webhook, so it has neither the title nor the command, which
-			// quotes the page.
-			text := site.WithoutPageText().Sentence() + "; epx status shows the remedy under Sites"
-			problems = append(problems,
-				aboutObject(attention.Site, site.Host, "the warning about the pages of "+site.Host, text))
-		case site.Stalled:
-			problems = append(problems, aboutObject(attention.Site, site.Host,
-				"the stalled crawl of "+site.Name()+", which has resumed or has no more requests",
-				site.Sentence()))
-		case site.ClientsLeave:
-			problems = append(problems, aboutObject(attention.Site, site.Host,
-				"the clients that timed out in the queue for "+site.Host, site.Sentence()))
-		case site.RejectsCA:
-			problems = append(problems, aboutObject(attention.Site, site.Host,
-				"the client of "+site.Host+" that rejects the CA", site.Sentence()))
+		if !site.NeedsAttention() {
+			continue
 		}
+
+		// The text goes to the webhook, so it has neither a page's title nor the command, which
+		// quotes the page.
+		text := site.WithoutPageText().Sentence()
+		if len(site.Warnings) > 0 {
+			text += "; epx status shows the remedy under Sites"
+		}
+		problems = append(problems, aboutObject(attention.Site, site.Host, site.Alert.Subject, text))
 	}
 	return problems
 }

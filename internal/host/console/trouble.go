@@ -19,7 +19,7 @@ type siteTrouble struct {
 
 // Tone says how bad it is.
 func (t *siteTrouble) Tone() string {
-	if t.Stalled || len(t.Warnings) > 0 || t.isRefusedByProxies {
+	if t.Alert.Gravity == diagnosis.Critical || t.isRefusedByProxies {
 		return "bad"
 	}
 	return "warn"

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -17,6 +16,9 @@ func (w wording) say(c confidence, values ...string) string {
 	text := [...]string{unsaid: "", hedged: w.hedged, certain: w.certain}[c]
 	return strings.NewReplacer(values...).Replace(text)
 }
+
+// always is the wording of a clause that needs no weaker words.
+func always(text string) wording { return wording{text, text} }
 
 type confidence uint8
 
@@ -31,39 +33,6 @@ func confidenceOf(f client.SiteFinding) confidence {
 		return hedged
 	}
 	return certain
-}
-
-// findingWords has the words for the gateways' conclusions. Only a gateway has their evidence,
-// whose table is in blocks/internal/findings/confidence.go.
-var findingWords = map[gatewayapi.Conclusion]struct{ claim, aside wording }{
-	gatewayapi.Down: {
-		claim: wording{"has been down for {span}{sign}", "seems to have been down for {span}{sign}"},
-		aside: wording{hedged: ", unless it limits or has banned every exit"},
-	},
-	gatewayapi.Failing: {
-		claim: wording{"has kept failing through {exits} for {span}{sign}", "has kept failing through {exits} for {span}{sign}"},
-		aside: wording{", which the gateway pauses", ", which the gateway pauses, but the proxies may be the cause"},
-	},
-	gatewayapi.Recovered: {claim: wording{
-		"came back {span} ago, after rejecting every exit{sign}",
-		"probably came back {span} ago, after rejecting the exits that were tried{sign}",
-	}},
-	gatewayapi.Bans: {
-		claim: wording{"{bans}{sign}", "probably {bans}{sign}"},
-		aside: wording{hedged: ", unless that is the penalty of its limit"},
-	},
-	gatewayapi.Firewalls: {
-		claim: wording{"firewalls banned addresses{sign}", "may firewall banned addresses{sign}"},
-		aside: wording{hedged: ", unless the site or the proxies are slow or failing"},
-	},
-	gatewayapi.Forbids: {claim: wording{
-		"forbids some URLs{sign} through exits that work",
-		"probably forbids some URLs{sign} through exits that work",
-	}},
-	gatewayapi.Errs: {claim: wording{
-		"fails for some URLs or at random{sign}",
-		"has had failed tries{sign} whose cause is not known",
-	}},
 }
 
 var (
@@ -172,17 +141,13 @@ var (
 	// A gateway also counts a refusal as forbidden if its control has just got past a limit.
 	forbiddenShare = inference{
 		wording{"are for forbidden URLs", "end refused, probably for their URLs"},
-		func(d describer) confidence {
-			isCertain := func(f client.SiteFinding) bool {
-				return f.Conclusion == string(gatewayapi.Forbids) && !f.Unsure
+		func(d describer) (best confidence) {
+			for _, f := range d.row.Findings {
+				if meaningOf(f).blocks == forbiddenURLs {
+					best = max(best, confidenceOf(f))
+				}
 			}
-			switch {
-			case slices.ContainsFunc(d.row.Findings, isCertain):
-				return certain
-			case d.concluded(gatewayapi.Forbids):
-				return hedged
-			}
-			return unsaid
+			return best
 		},
 	}
 )

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -13,15 +12,8 @@ import (
 // conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several
 // namespaces, the one with the latest stated end counts, or else the oldest.
 func (d describer) conclusions() (clauses []clause) {
-	order := []gatewayapi.Conclusion{
-		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls,
-		gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
-		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.DeadLinks, gatewayapi.Forbids, gatewayapi.Errs,
-		gatewayapi.ClientsLeave, gatewayapi.NoControl, gatewayapi.RejectsCA,
-	}
-	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
 	findings := slices.SortedFunc(slices.Values(d.row.Findings), func(a, b client.SiteFinding) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Conclusion, b.Conclusion),
+		return cmp.Or(cmp.Compare(rowOf(a), rowOf(b)), cmp.Compare(a.Conclusion, b.Conclusion),
 			cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds))
 	})
 
@@ -43,7 +35,7 @@ func (d describer) conclusions() (clauses []clause) {
 // conclusionNames leaves out a test that is still under way.
 func (d describer) conclusionNames() (names []string) {
 	for _, f := range d.row.Findings {
-		if f.Conclusion != string(gatewayapi.Testing) {
+		if !IsUndecided(f) {
 			names = append(names, f.Conclusion+f.Section+f.Platform)
 		}
 	}
@@ -57,64 +49,60 @@ func (d describer) conclusionNames() (names []string) {
 	return names
 }
 
-// outdated reports whether f says that the site is down, although another gateway or namespace has
-// since seen the site come back.
+// outdated reports whether another gateway or namespace has since seen the end of what f describes.
 func (d describer) outdated(f client.SiteFinding) bool {
-	return f.Conclusion == string(gatewayapi.Down) &&
-		slices.ContainsFunc(d.row.Findings, func(other client.SiteFinding) bool {
-			return other.Conclusion == string(gatewayapi.Recovered) && other.Seconds < f.Seconds
-		})
+	return slices.ContainsFunc(d.row.Findings, func(other client.SiteFinding) bool {
+		return string(meaningOf(other).ends) == f.Conclusion && other.Seconds < f.Seconds
+	})
 }
 
+// conclusion is empty for a finding that has a line of its own.
 func (d describer) conclusion(f client.SiteFinding) clause {
-	c, sign := gatewayapi.Conclusion(f.Conclusion), forSection(f.Section)+note(f.Sign)
-	exits := "some exits"
-	if f.PausedExits > 0 {
-		exits = counted(f.PausedExits, "exit", "exits")
-	}
-
-	switch words, hasWords := findingWords[c]; {
+	switch m := meaningOf(f); {
 	case f.ForbiddenPath != "":
 		return mayBeForbidden(f)
-	case c == gatewayapi.Testing:
-		return withOutlook("has refused "+exits+" for "+span(f.Seconds)+sign, f.Seconds)
-	case hasWords:
-		claim := words.claim.say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds),
-			"{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
-		return clause{claim, words.aside.say(confidenceOf(f))}
+	case !m.ownLine:
+		return m.words(d, f)
 	}
-	return clause{claim: d.plainConclusion(f, sign)}
+	return clause{}
 }
 
-// plainConclusion words a finding that needs no aside.
-func (d describer) plainConclusion(f client.SiteFinding, sign string) string {
-	switch gatewayapi.Conclusion(f.Conclusion) {
-	case gatewayapi.Limits:
-		return d.limit(f)
-	case gatewayapi.ClientsLeave:
-		return clientsLeave(f)
-	case gatewayapi.RejectsCA:
-		return rejectsCA(f)
-	case gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll: // Site.Warnings has them.
-		return ""
-	case gatewayapi.NeedsSession, gatewayapi.SplitLogin, gatewayapi.SharedLimit:
-		// NeedsSession and SharedLimits describe them.
-		return ""
-	case gatewayapi.NeverServed:
-		return "has served no page"
-	case gatewayapi.DeadLinks:
-		return "has refused signed links" + sign + " that may have expired"
-	case gatewayapi.NoControl:
-		return "has refused requests" + sign +
-			", and the gateway has no page with which to find out why, so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)"
-	case gatewayapi.RejectsClient:
-		if f.Sign == site.OnlyHTTP2.Name {
-			return "speaks only HTTP/2, so inspected requests need " + mirror
+// ownLine returns the words of a finding that has a line of its own.
+func ownLine(f client.SiteFinding) string {
+	return meaningOf(f).words(describer{row: &client.ActivityRow{}}, f).claim
+}
+
+// phrase puts a finding into words.
+type phrase func(describer, client.SiteFinding) clause
+
+func say(claim wording) phrase { return sayWithAside(claim, wording{}) }
+
+// sayWithAside fills in the {sign}, {span}, {exits} and {bans} of claim.
+func sayWithAside(claim, aside wording) phrase {
+	return func(d describer, f client.SiteFinding) clause {
+		c := confidenceOf(f)
+		return clause{
+			claim.say(c, "{sign}", signOf(f), "{span}", span(f.Seconds),
+				"{exits}", exitsOf(f), "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses")),
+			aside.say(c),
 		}
-		return "challenges the crawler itself" + sign + ", so other exits do not help"
-	default:
-		return "has the finding " + f.Conclusion + sign
 	}
+}
+
+func signOf(f client.SiteFinding) string { return forSection(f.Section) + note(f.Sign) }
+
+func exitsOf(f client.SiteFinding) string {
+	if f.PausedExits <= 0 {
+		return "some exits"
+	}
+	return counted(f.PausedExits, "exit", "exits")
+}
+
+func rejectsClient(_ describer, f client.SiteFinding) clause {
+	if f.Sign == site.OnlyHTTP2.Name {
+		return clause{claim: "speaks only HTTP/2, so inspected requests need " + mirror}
+	}
+	return clause{claim: "challenges the crawler itself" + signOf(f) + ", so other exits do not help"}
 }
 
 // mayBeForbidden names all causes of a run of refused URLs.
@@ -129,17 +117,11 @@ func mayBeForbidden(f client.SiteFinding) clause {
 // probableBanAfter is from when on a refusal is called a probable ban. Most limits end sooner.
 const probableBanAfter = time.Minute
 
-// withOutlook adds what a refusal that has lasted so long means.
-func withOutlook(refusal string, seconds float64) clause {
-	if seconds >= probableBanAfter.Seconds() {
-		return clause{claim: refusal + ", so it has probably banned those addresses"}
+// undecidedBlocks adds what blocks that have lasted so long mean.
+func undecidedBlocks(_ describer, f client.SiteFinding) clause {
+	blocks := "has refused " + exitsOf(f) + " for " + span(f.Seconds) + signOf(f)
+	if f.Seconds >= probableBanAfter.Seconds() {
+		return clause{claim: blocks + ", so it has probably banned those addresses"}
 	}
-	return clause{refusal, ", and the gateway tests whether that lasts"}
-}
-
-// concluded reports whether a gateway has come to one of those conclusions.
-func (d describer) concluded(wanted ...gatewayapi.Conclusion) bool {
-	return slices.ContainsFunc(d.row.Findings, func(f client.SiteFinding) bool {
-		return slices.Contains(wanted, gatewayapi.Conclusion(f.Conclusion))
-	})
+	return clause{blocks, ", and the gateway tests whether that lasts"}
 }

@@ -53,8 +53,7 @@ func HopelessHosts(byTarget iter.Seq[client.Usage]) map[string]bool {
 	return hopeless
 }
 
-// clientsLeave describes a finding with the conclusion clients_leave.
-func clientsLeave(f client.SiteFinding) string {
+func clientsLeave(_ describer, f client.SiteFinding) clause {
 	text := "has a queue that outlasts the clients' timeout"
 	if f.TimeoutSeconds > 0 {
 		text += fmt.Sprintf(" of about %.0f s", max(f.TimeoutSeconds, 1))
@@ -68,17 +67,7 @@ func clientsLeave(f client.SiteFinding) string {
 		remedies = append(remedies, "use at most "+counted(f.EnoughConnections, "connection", "connections"))
 	}
 	if len(remedies) == 0 {
-		return text + ", so raise the timeout or use fewer connections"
+		return clause{claim: text + ", so raise the timeout or use fewer connections"}
 	}
-	return text + ", so " + strings.Join(remedies, " or ")
-}
-
-// rejectsCA describes a finding with the conclusion rejects_ca.
-func rejectsCA(f client.SiteFinding) string {
-	rejects := "keeps rejecting"
-	if f.Unsure {
-		rejects = "seems to reject"
-	}
-	return "has a client that " + rejects +
-		" the CA of inspection, so start it with epx run --inspect, or make it trust the certificate that epx ca prints"
+	return clause{claim: text + ", so " + strings.Join(remedies, " or ")}
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -25,10 +24,7 @@ type Site struct {
 	Conclusions []string
 	// Stalled says that the crawl stands still, or that its requests have waited for long.
 	Stalled bool
-	// ClientsLeave says that clients time out in the site's queue, which only their owner can change.
-	ClientsLeave bool
-	// RejectsCA says that a client gets no page, because it does not trust the CA of inspection.
-	RejectsCA bool
+	Alert   Alert
 	// RefusesExits says that the site refuses or drops some exits, and not only for their rate.
 	RefusesExits bool
 	// Warnings are not a part of Behaviour.
@@ -65,9 +61,7 @@ func (s Site) WithoutPageText() Site {
 }
 
 // NeedsAttention reports whether the site is worth a notification.
-func (s Site) NeedsAttention() bool {
-	return s.Stalled || s.ClientsLeave || s.RejectsCA || len(s.Warnings) > 0
-}
+func (s Site) NeedsAttention() bool { return s.Alert.Gravity > Note }
 
 // Describe takes a row of the activity by site. shorten drops a namespace that needs no mention
 // from NAMESPACE/NAME.
@@ -93,9 +87,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Evidence:     Evidence(row),
 		Conclusions:  describer{row: row}.conclusionNames(),
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
-		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
-		RejectsCA:    d.concluded(gatewayapi.RejectsCA),
-		RefusesExits: d.concluded(gatewayapi.Bans, gatewayapi.Firewalls, gatewayapi.Testing, gatewayapi.Failing),
+		RefusesExits: d.shows(exitsFail),
 		Warnings:     Warnings(row.Findings),
 		Slowdown:     d.slowdown(),
 		waits:        d.waits(),
@@ -109,10 +101,11 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		s.Effects = join(d.pace(), d.waits())
 	}
 
-	if d.concluded(gatewayapi.RuleMatchesAll) { // The other conclusions rest on that rule.
+	if d.isHidden(allBlocks) {
 		s.Behaviour = ""
 		s.Effects = join(d.cooldowns(), d.tier(), d.waits())
 	}
+	s.Alert = d.alert(&s)
 	s.Verdict = d.verdict(ofPlatform, behaviour, effects)
 	return s
 }

@@ -8,19 +8,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// limit describes a finding with the conclusion limits.
-func (d describer) limit(f client.SiteFinding) string {
+func limits(d describer, f client.SiteFinding) clause {
 	var end string
 	if f.EndsInSeconds > 0 {
 		end = " and says that the limit ends in " + span(f.EndsInSeconds)
 	}
 	if isAboutPlatform(f) {
-		return limitWords.say(confidenceOf(f), "{sign}", note(f.Sign)+" for all of them together", "{end}", end)
+		return clause{claim: limitWords.say(confidenceOf(f), "{sign}", note(f.Sign)+" for all of them together", "{end}", end)}
 	}
 
-	values := []string{"{sign}", forSection(f.Section) + note(f.Sign), "{end}", end}
+	values := []string{"{sign}", signOf(f), "{end}", end}
 	if f.Login {
-		return loginLimitWords.say(confidenceOf(f), values...)
+		return clause{claim: loginLimitWords.say(confidenceOf(f), values...)}
 	}
 
 	text := limitWords.say(confidenceOf(f), values...)
@@ -28,7 +27,7 @@ func (d describer) limit(f client.SiteFinding) string {
 		// The gateway buys no address to multiply a stated quota, because that is the owner's decision.
 		text += " (to have a pool replace limited exits instead, " + rule + ")"
 	}
-	return text
+	return clause{claim: text}
 }
 
 // lacksPool reports whether only lists and vendors carry the site's requests, so that no ban could

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -21,21 +20,18 @@ func (d describer) slowdown() *Slowdown {
 
 	hasLearned := slices.ContainsFunc(d.row.Pacing, func(p client.PacedTarget) bool { return LearnedRate(p) != "" })
 	for _, f := range d.row.Findings {
-		c := gatewayapi.Conclusion(f.Conclusion)
 		pausesOnSuspicion := f.PausedExits > 0 && f.EndsInSeconds == 0
 		holdsBack := hasLearned || f.Login || pausesOnSuspicion
 
 		// Without its pauses, a site that has refused the exits for so long would only get more
 		// requests.
-		isProbableBan := c == gatewayapi.Testing && f.Seconds >= probableBanAfter.Seconds()
-		if holdsBack && !isProbableBan && slices.Contains(slowing, c) {
+		isProbableBan := IsUndecided(f) && f.Seconds >= probableBanAfter.Seconds()
+		if holdsBack && !isProbableBan && meaningOf(f).signs&slowsCrawl != 0 {
 			return new(Slowdown(f))
 		}
 	}
 	return nil
 }
-
-var slowing = []gatewayapi.Conclusion{gatewayapi.Limits, gatewayapi.Failing, gatewayapi.Testing, gatewayapi.Down}
 
 // Remedy declares the refused URLs as forbidden, or else turns learning off for the host.
 func (s Slowdown) Remedy(in Installation) Remedy {

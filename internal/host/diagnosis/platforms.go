@@ -51,8 +51,8 @@ func SharedLimits(findings []client.SiteFinding) (limits []SharedLimit) {
 
 // Sentence has no full stop.
 func (l SharedLimit) Sentence() string {
-	return hostsSuchAs(client.SiteFinding(l)) + ", have rejected an exit together" +
-		note(l.Sign) + " and may share one limit"
+	f := client.SiteFinding(l)
+	return hostsSuchAs(f) + ", " + ownLine(f)
 }
 
 var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)

@@ -15,17 +15,6 @@ func advisesSession(f client.SiteFinding) bool {
 	return gatewayapi.Conclusion(f.Conclusion).AdvisesSession()
 }
 
-// sessionAdvice returns the clause for such a finding. It has no semicolon, because semicolons
-// separate clauses.
-func sessionAdvice(f client.SiteFinding) string {
-	cause := "a browser's cookie has gone through several exits"
-	if f.Conclusion == string(gatewayapi.SplitLogin) {
-		cause = "a login has reached several gateway replicas and cannot keep its exit"
-	}
-	return cause +
-		", which fails if the site ties cookies to an address, so use --session (or session=ID in the user name)"
-}
-
 // NeedsSession returns one line for all findings that advise a session, which names the host of the
 // oldest. It is empty if there is none.
 func NeedsSession(findings []client.SiteFinding) string {
@@ -34,7 +23,7 @@ func NeedsSession(findings []client.SiteFinding) string {
 		return ""
 	}
 	oldest := slices.MaxFunc(found, func(a, b client.SiteFinding) int { return cmp.Compare(a.Seconds, b.Seconds) })
-	return oldest.Target + ": " + sessionAdvice(oldest)
+	return oldest.Target + ": " + ownLine(oldest)
 }
 
 // SessionMoves returns a clause that counts the moves of sessions, the most frequent cause first.
@@ -72,7 +61,7 @@ func Move(cause string) string {
 func sessions(row *client.ActivityRow) string {
 	moves := SessionMoves(row.SessionMoves)
 	if i := slices.IndexFunc(row.Findings, advisesSession); i >= 0 {
-		return join(sessionAdvice(row.Findings[i]), moves)
+		return join(ownLine(row.Findings[i]), moves)
 	}
 	return moves
 }

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"math"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -28,11 +27,11 @@ func SharesOf(row *client.ActivityRow) Shares {
 		refused = max(0, math.Round(refused*tries)-triesPerForbiddenURL*float64(seen.Forbidden)) / tries
 	}
 
-	switch d := (describer{row: row}); {
-	case row.Bans > 0 || d.concluded(gatewayapi.Bans, gatewayapi.RejectsClient):
-	case d.concluded(gatewayapi.Limits):
+	switch cause := (describer{row: row}).blockCause(); {
+	case row.Bans > 0:
+	case cause == rateLimit:
 		return Shares{Limited: min(1, seen.RateLimitedShare+refused)}
-	case d.concluded(gatewayapi.Forbids) && !d.concluded(gatewayapi.Testing):
+	case cause == forbiddenURLs:
 		return Shares{Limited: seen.RateLimitedShare}
 	}
 	return Shares{Banned: refused, Limited: seen.RateLimitedShare}

@@ -56,8 +56,8 @@ func mayRefuseHandshake(row *client.ActivityRow) bool {
 	if seen == nil || seen.OK > 0 || !row.LastPageAt.IsZero() || seen.UnmirroredRefusals == 0 || incomplete(row) > 0 {
 		return false
 	}
-	forbids := describer{row: row}.concluded(gatewayapi.Forbids)
-	return len(blockedBySite(row)) > 0 || seen.UnmirroredRefusals >= enough && !forbids
+	isExplained := describer{row: row}.isHidden(guessedHandshake)
+	return len(blockedBySite(row)) > 0 || seen.UnmirroredRefusals >= enough && !isExplained
 }
 
 // bannedGroups leaves out those that are blocked too.
@@ -103,7 +103,7 @@ func (d describer) pagesPerBan() string {
 // banRate is for bans about which no gateway has a finding.
 func (d describer) banRate() string {
 	rate := d.pagesPerBan()
-	if rate == "" || d.row.Bans == 0 || d.concluded(gatewayapi.Bans, gatewayapi.Firewalls) {
+	if rate == "" || d.row.Bans == 0 || d.isHidden(banFrequency) {
 		return ""
 	}
 	return rate + d.rule()

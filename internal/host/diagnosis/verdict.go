@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -18,60 +17,32 @@ type Verdict struct {
 	Finding client.SiteFinding
 	// LearnedRate is the rate for each exit at the end of the crawl, or "".
 	LearnedRate string
-}
 
-// causes orders the conclusions by how much of a crawl's trouble they explain. A limit comes before
-// bans, because the summary lists the refused addresses anyway.
-var causes = []gatewayapi.Conclusion{
-	gatewayapi.RejectsCA, gatewayapi.RejectsClient, gatewayapi.Down, gatewayapi.ClientsLeave, gatewayapi.Limits,
-	gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.DeadLinks, gatewayapi.NoControl, gatewayapi.Testing,
-	gatewayapi.Failing, gatewayapi.Forbids, gatewayapi.Recovered, gatewayapi.Errs,
-}
-
-const (
-	useOtherAddresses = "add other addresses"
-	replaceAddresses  = "replace the refused addresses"
-	fetchAgain        = "fetch the lost URLs again"
-	leaveOut          = "leave those URLs out of the crawl"
-	renewLinks        = "get new links for the lost URLs"
-	runAgain          = "run the crawl again once it is back"
-)
-
-var actions = map[gatewayapi.Conclusion]string{
-	gatewayapi.Down:      runAgain,
-	gatewayapi.Firewalls: replaceAddresses,
-	gatewayapi.Bans:      replaceAddresses,
-	gatewayapi.Testing:   useOtherAddresses,
-	gatewayapi.Failing:   "test the proxies against it with epx check",
-	gatewayapi.Forbids:   leaveOut,
-	gatewayapi.DeadLinks: renewLinks,
-	gatewayapi.Recovered: fetchAgain,
-	gatewayapi.Errs:      fetchAgain,
+	// isLimit says that the cause is a rate limit.
+	isLimit bool
 }
 
 // verdict takes the clauses of the row's Site.
 func (d describer) verdict(ofPlatform, behaviour, effects []clause) Verdict {
 	host := d.row.Key
 	f, hasFinding := d.leadingFinding()
-	v := Verdict{Finding: f, LearnedRate: d.learnedRate()}
+	m := meaningOf(f)
+	v := Verdict{Finding: f, LearnedRate: d.learnedRate(), isLimit: m.blocks == rateLimit}
 	refusedGroups := cmp.Or(d.bannedGroups(), d.blockedGroups())
-	// A client that is rejected, or a site that is down, explains the refusal of every exit.
-	explainsGroups := hasFinding && rankOfCause(f) <= slices.Index(causes, gatewayapi.Down)
 
 	switch {
-	case d.concluded(gatewayapi.RuleMatchesAll): // The warning has the cause and the remedy.
+	case d.isHidden(allBlocks): // The warning has the cause and the remedy.
 		return Verdict{}
 	case len(ofPlatform) > 0:
 		return Verdict{Cause: firstClaim(ofPlatform)}
-	case refusedGroups != "" && !explainsGroups:
+	case refusedGroups != "" && m.hides&groupsAsCause == 0:
 		v = Verdict{Cause: host + " " + refusedGroups, Action: useOtherAddresses}
-	case f.Conclusion == string(gatewayapi.Errs) && v.LearnedRate != "":
-		// A crawl that starts from a remembered rate has too few rejections to show the limit again.
-		v.Finding.Conclusion = string(gatewayapi.Limits)
+	case m.signs&mayBeLimit != 0 && v.LearnedRate != "":
+		v.isLimit = true
 		v.Cause = host + " was paced at a learned rate" + note(f.Sign)
 	case hasFinding:
 		v.Cause = host + " " + d.conclusion(f).claim
-		v.Action = actions[gatewayapi.Conclusion(f.Conclusion)]
+		v.Action = m.action
 	case firstClaim(behaviour) != "":
 		v.Cause = host + " " + firstClaim(behaviour)
 	default:
@@ -87,18 +58,16 @@ func (d describer) verdict(ofPlatform, behaviour, effects []clause) Verdict {
 	return v
 }
 
-func rankOfCause(f client.SiteFinding) int {
-	return slices.Index(causes, gatewayapi.Conclusion(f.Conclusion))
-}
-
 func (d describer) leadingFinding() (_ client.SiteFinding, found bool) {
 	findings := slices.DeleteFunc(slices.Clone(d.row.Findings), func(f client.SiteFinding) bool {
-		return rankOfCause(f) < 0 || d.outdated(f) || isAboutPlatform(f)
+		return meaningOf(f).cause == 0 || d.outdated(f) || isAboutPlatform(f)
 	})
 	if len(findings) == 0 {
 		return client.SiteFinding{}, false
 	}
-	return slices.MinFunc(findings, func(a, b client.SiteFinding) int { return cmp.Compare(rankOfCause(a), rankOfCause(b)) }), true
+	return slices.MinFunc(findings, func(a, b client.SiteFinding) int {
+		return cmp.Compare(meaningOf(a).cause, meaningOf(b).cause)
+	}), true
 }
 
 // learnedRate leaves out that of a section or a platform, which no flag could state.
@@ -129,7 +98,7 @@ func (v Verdict) Remedy(in Installation, end Ending) Remedy {
 	}
 
 	f, rate := v.Finding, cmp.Or(end.ConfirmedRate, v.LearnedRate)
-	limitsExits := f.Conclusion == string(gatewayapi.Limits) && !f.Login && f.Section == ""
+	limitsExits := v.isLimit && !f.Login && f.Section == ""
 	switch {
 	case f.ForbiddenPath != "":
 		remedy := Slowdown(f).Remedy(in)

@@ -21,9 +21,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site/siteobject"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -182,7 +182,7 @@ func (d *doctor) hasServed(ctx context.Context, host string) bool {
 func (d *doctor) isRefusingExits(ctx context.Context, host string) bool {
 	status, _ := d.client.SiteStatus(ctx)
 	return slices.ContainsFunc(status.Findings, func(f client.SiteFinding) bool {
-		return f.Target == host && f.Conclusion == string(gatewayapi.Testing)
+		return f.Target == host && diagnosis.IsUndecided(f)
 	})
 }
 

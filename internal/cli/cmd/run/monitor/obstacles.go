@@ -3,11 +3,10 @@ package monitor
 import (
 	"context"
 	"math"
-	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -40,36 +39,15 @@ func ObstaclesOf(sites []client.ActivityRow) (o Obstacles) {
 		o.HoldsBack = o.HoldsBack || len(row.Waiting) > 0
 		for _, f := range row.Findings {
 			o.StatedPause = max(o.StatedPause, time.Duration(math.Ceil(f.EndsInSeconds))*time.Second)
-			if o.DownHost == "" && f.Conclusion == string(gatewayapi.Down) && len(row.Waiting) > 0 {
-				o.DownHost = row.Key
-			}
 		}
-		if o.BanningHost == "" && seemsToBan(row) {
+		if o.DownHost == "" && diagnosis.WaitsForOutage(row) {
+			o.DownHost = row.Key
+		}
+		if o.BanningHost == "" && diagnosis.SeemsToBan(row) {
 			o.BanningHost = row.Key
 		}
 	}
 	return o
-}
-
-// seemsToBan reports whether requests wait for a site that refuses their exits, and no finding has
-// another explanation.
-func seemsToBan(row *client.ActivityRow) bool {
-	has := func(conclusions ...gatewayapi.Conclusion) bool {
-		return slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool {
-			return slices.Contains(conclusions, gatewayapi.Conclusion(f.Conclusion))
-		})
-	}
-
-	statesEnd := slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool { return f.EndsInSeconds > 0 })
-	if len(row.Waiting) == 0 || statesEnd || has(gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.RuleMatchesAll) {
-		return false
-	}
-
-	// Some sites ban with the status of a limit.
-	limitsExits := slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool {
-		return f.Conclusion == string(gatewayapi.Limits) && f.PausedExits > 0 && !f.Login
-	})
-	return len(row.BannedGroups) > 0 || has(gatewayapi.Testing) || limitsExits
 }
 
 // banAdvice says once in a run that the addresses are probably banned.
