@@ -28,6 +28,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // problem is one kind of thing that needs attention.
@@ -120,7 +121,7 @@ func kindsOfProblem() []problem {
 		},
 		{name: "Secrets that cannot be read",
 			want: `the operator has not been able to read Secret objects.*`, cause: func(h *fakeHost) {
-				h.unreadable = []server.UnreadableKind{
+				h.unreadable = []client.UnreadableKind{
 					{Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered"},
 				}
 			}},
@@ -275,7 +276,7 @@ type fakeHost struct {
 
 	store       lease.StoreStats
 	cutOffSince time.Time
-	unreadable  []server.UnreadableKind
+	unreadable  []client.UnreadableKind
 }
 
 // startHost points epx at a host that has the problem.
@@ -287,7 +288,7 @@ func startHost(t *testing.T, p problem) *fakeHost {
 		o.Usage = usage.New(o.Clock)
 		o.Ledger = ledgerWithStore{o.Ledger, &h.store}
 		o.CutOffSince = func() time.Time { return h.cutOffSince }
-		o.Unreadable = func() []server.UnreadableKind { return h.unreadable }
+		o.Unreadable = func() []client.UnreadableKind { return h.unreadable }
 		o.Tokens = onlyAlice{}
 	})
 

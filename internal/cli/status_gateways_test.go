@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func TestStatusCheck_FailsWhenEveryGatewayIsSilent(t *testing.T) {
@@ -50,11 +51,11 @@ func TestStatusCheck_PassesWithoutGatewaysAndNamesAShortHour(t *testing.T) {
 }
 
 func TestStatusCheck_FailsWhileTheOperatorCannotReadAKindAndSaysWhy(t *testing.T) {
-	secrets := server.UnreadableKind{
+	secrets := client.UnreadableKind{
 		Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered", Error: "no key\x1b[2J",
 	}
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) {
-		o.Unreadable = func() []server.UnreadableKind { return []server.UnreadableKind{secrets} }
+		o.Unreadable = func() []client.UnreadableKind { return []client.UnreadableKind{secrets} }
 	})
 
 	got, notes, code := epx("status --check")

@@ -18,10 +18,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // serveStalledPool starts an API whose operator has a stalled pool, and reports those writes.
-func serveStalledPool(t *testing.T, writes ...server.RejectedWrite) {
+func serveStalledPool(t *testing.T, writes ...client.RejectedWrite) {
 	stalled := v1alpha1.ProxyPool{Namespace: "default", Name: "eu"}
 	stalled.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: "Broken",
@@ -33,7 +34,7 @@ func serveStalledPool(t *testing.T, writes ...server.RejectedWrite) {
 		o.Cluster = &server.Cluster{
 			Pools:          func(context.Context) []v1alpha1.ProxyPool { return []v1alpha1.ProxyPool{stalled} },
 			Providers:      func() []v1alpha1.ProviderHealth { return nil },
-			RejectedWrites: func() []server.RejectedWrite { return writes },
+			RejectedWrites: func() []client.RejectedWrite { return writes },
 		}
 	})
 }
@@ -56,8 +57,8 @@ func TestStatus_ChecksPoolsWithoutAccessToKubernetes(t *testing.T) {
 }
 
 func TestStatus_NamesARejectedWriteThatNoPoolExplains(t *testing.T) {
-	rejected := func(name, reason string) server.RejectedWrite {
-		return server.RejectedWrite{
+	rejected := func(name, reason string) client.RejectedWrite {
+		return client.RejectedWrite{
 			Kind: "Proxy", Namespace: "default", Name: name, Since: time.Now(),
 			Error: fmt.Sprintf("proxies %q is forbidden: %s", name, reason),
 		}

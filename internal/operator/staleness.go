@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/freshness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
@@ -42,10 +42,10 @@ func (c *caches) effect(kind string) string {
 
 // unreadable describes the kinds of objects that the operator cannot read, in the format of the
 // HTTP API.
-func (c *caches) unreadable() []server.UnreadableKind {
-	var kinds []server.UnreadableKind
+func (c *caches) unreadable() []client.UnreadableKind {
+	var kinds []client.UnreadableKind
 	for _, p := range c.Problems() {
-		kinds = append(kinds, server.UnreadableKind{
+		kinds = append(kinds, client.UnreadableKind{
 			Kind:   p.Kind,
 			Since:  p.Since,
 			Effect: c.effect(p.Kind),

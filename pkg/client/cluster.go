@@ -11,11 +11,11 @@ import (
 type ClusterStatus struct {
 	// Pools decode into ProxyPool of the package api/v1alpha1, and have only a part of their spec.
 	// Their messages need the observer permission.
-	Pools []json.RawMessage `json:"pools"`
+	Pools []json.RawMessage `json:"pools,omitempty"`
 	// Providers decode into ProviderHealth. Only an observer of all namespaces gets them.
-	Providers []json.RawMessage `json:"providers"`
+	Providers []json.RawMessage `json:"providers,omitempty"`
 	// RejectedWrites has at most 100 entries, the oldest first.
-	RejectedWrites []RejectedWrite `json:"rejectedWrites"`
+	RejectedWrites []RejectedWrite `json:"rejectedWrites,omitempty"`
 }
 
 // RejectedWrite is a write of the operator that the Kubernetes API server keeps rejecting.

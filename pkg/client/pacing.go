@@ -8,7 +8,8 @@ import (
 // PacedTarget describes the gateways' rate limits and request queue for one host in one namespace. All
 // hosts of one Site resource share these limits and the queue, unless Section or Platform is set.
 type PacedTarget struct {
-	Target    string `json:"target"`
+	// Target is set by the client, because the API lists these limits below their host.
+	Target    string `json:"target,omitempty"`
 	Namespace string `json:"namespace"`
 	// Site is the name of the Site resource that covers the host, or empty if there is none.
 	Site string `json:"site,omitempty"`

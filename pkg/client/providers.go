@@ -31,7 +31,7 @@ type ProviderCheck struct {
 	// Type is the provider's type.
 	Type string `json:"type"`
 	// Account names the cloud account or project, and is empty for other backends.
-	Account         string    `json:"account"`
+	Account         string    `json:"account,omitempty"`
 	OperatorVersion string    `json:"operatorVersion"`
 	Findings        []Finding `json:"findings"`
 }

@@ -8,7 +8,7 @@ import (
 // Status is the state of the operator.
 type Status struct {
 	// LeaseStore is nil if the operator keeps leases only in memory.
-	LeaseStore *LeaseStoreStatus `json:"leaseStore"`
+	LeaseStore *LeaseStoreStatus `json:"leaseStore,omitempty"`
 	// Gateways is nil if the installation has no gateways.
 	Gateways *GatewayStatus `json:"gateways,omitempty"`
 	// LeadingSince is when the operator started or took over as the leader, on the server's clock.
@@ -67,7 +67,7 @@ type LeaseStoreStatus struct {
 	// concurrent leases are then neither leased nor renewed.
 	Available bool `json:"available"`
 	// LostAt is when the operator found the store damaged or empty, or the zero time.
-	LostAt time.Time `json:"lostAt"`
+	LostAt time.Time `json:"lostAt,omitzero"`
 	// EvictionPolicy is Valkey's maxmemory-policy when the operator loaded the store. It is empty
 	// if that is noeviction, or if the server does not say.
 	EvictionPolicy string `json:"evictionPolicy,omitempty"`

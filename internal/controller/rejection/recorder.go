@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
@@ -70,17 +70,17 @@ func (r *Recorder) expire(now time.Time) {
 }
 
 // Current returns the writes that are being rejected, the oldest first. It does not block.
-func (r *Recorder) Current() (writes []server.RejectedWrite) {
+func (r *Recorder) Current() (writes []client.RejectedWrite) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	r.expire(r.clock.Now())
 	for t, w := range r.current {
-		writes = append(writes, server.RejectedWrite{
+		writes = append(writes, client.RejectedWrite{
 			Kind: t.kind, Namespace: t.namespace, Name: t.name, Since: w.since, Error: w.message,
 		})
 	}
-	slices.SortFunc(writes, func(a, b server.RejectedWrite) int {
+	slices.SortFunc(writes, func(a, b client.RejectedWrite) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name))
 	})
 	return writes

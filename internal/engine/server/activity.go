@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // maxSummaries bounds the activity summaries that are computed concurrently. One principal may use
@@ -84,8 +85,8 @@ func parseActivity(raw string) (q activityQuery, failure *apiError) {
 
 // summaryView has the parts of the activity response that are made from a usage.Summary.
 type summaryView struct {
-	rows    []*activityView
-	total   *activityView
+	rows    []*client.ActivityRow
+	total   *client.ActivityRow
 	omitted int
 	window  time.Duration
 }
@@ -113,7 +114,7 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 	}
 
 	summary := s.o.Activity.Summary(q)
-	rows := make([]*activityView, len(summary.Rows))
+	rows := make([]*client.ActivityRow, len(summary.Rows))
 	keys := make([]string, len(summary.Rows))
 	for i, row := range summary.Rows {
 		keys[i] = row.Key
@@ -155,8 +156,8 @@ func (s *trafficRoutes) exitsInCooldown(principal *Principal, host string) map[s
 }
 
 // describeExits adds to the row of each exit the time at which its cooldown for host ends.
-func (s *trafficRoutes) describeExits(rows []*activityView, principal *Principal, host string) {
-	listed := map[string]*activityView{}
+func (s *trafficRoutes) describeExits(rows []*client.ActivityRow, principal *Principal, host string) {
+	listed := map[string]*client.ActivityRow{}
 	for _, row := range rows {
 		listed[row.Key] = row
 	}

@@ -12,13 +12,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-func (f *fixture) rowSeenBy(t *testing.T, principal, host string) activityView {
+func (f *fixture) rowSeenBy(t *testing.T, principal, host string) client.ActivityRow {
 	t.Helper()
 	var page struct {
-		Activity       []activityView
-		Total          activityView
+		Activity       []client.ActivityRow
+		Total          client.ActivityRow
 		Count, Omitted int
 		WindowSeconds  float64
 	}
@@ -66,7 +67,7 @@ func TestFindings_AboutCrawlersAreCheckedMergedAndPrivate(t *testing.T) {
 		{Host: shop, Conclusion: gatewayapi.Bans},
 	})
 
-	for principal, want := range map[string][]siteFindingView{
+	for principal, want := range map[string][]client.SiteFinding{
 		"a": {
 			{Namespace: "ns", Target: "x.example", Conclusion: "never_served", Hosts: 7},
 			{Namespace: "ns", Target: "cdn.example", Site: "shop", Conclusion: "limits", Section: "/"},
@@ -160,7 +161,7 @@ func TestSections_HaveTheirOwnRateUntilTheirSiteIsUnbanned(t *testing.T) {
 
 	for _, step := range []struct{ unbanned, learned string }{{"news.example", "52/m"}, {"cdn.example", ""}} {
 		f.callAs(t, "a", "DELETE /v1/targets/"+step.unbanned+"/cooldowns", "")
-		want := map[string][]pacingView{
+		want := map[string][]client.PacedTarget{
 			"shop.example": {{
 				Namespace: "ns", Site: "shop", Section: "/search",
 				LearnedPerExit: step.learned, Waiting: 3, WaitSeconds: 2,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
@@ -20,8 +21,8 @@ const (
 // exits in one namespace, and keeps a finding for a while after its last request. lastPage returns
 // when a target last served a page, or the zero time if it has served none.
 func correctDown(
-	findings []siteFindingView, lastPage func(target string) time.Time, now time.Time,
-) (corrected []siteFindingView) {
+	findings []client.SiteFinding, lastPage func(target string) time.Time, now time.Time,
+) (corrected []client.SiteFinding) {
 	for _, f := range findings {
 		if f.Conclusion != string(gatewayapi.Down) {
 			corrected = append(corrected, f)
@@ -29,7 +30,7 @@ func correctDown(
 		}
 
 		sincePage := now.Sub(lastPage(f.Target))
-		alreadyFailing := func(other siteFindingView) bool {
+		alreadyFailing := func(other client.SiteFinding) bool {
 			return other.Namespace == f.Namespace && other.Target == f.Target &&
 				other.Conclusion == string(gatewayapi.Failing)
 		}

@@ -8,31 +8,25 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// exitsView says which proxies the gateways would pick for a site.
-type exitsView struct {
-	Available int        `json:"available"`
-	Usable    int        `json:"usable"`
-	Unusable  []string   `json:"unusable,omitempty"`
-	Causes    skipCauses `json:"causes,omitempty"`
-}
-
 // skipCauses says why gateways would skip proxies, by their names. A cause can be empty.
-type skipCauses map[string]gatewayapi.SkipCause
+type skipCauses map[string]string
 
 // withExits adds the usable exits to the rows of sites. It blocks until the gateways have
 // responded. only is the host that the query has named, or empty.
 func (s *trafficRoutes) withExits(
-	ctx context.Context, principal *Principal, rows []*activityView, only string,
-) []*activityView {
+	ctx context.Context, principal *Principal, rows []*client.ActivityRow, only string,
+) []*client.ActivityRow {
 	// A gateway can avoid an exit for a site long after the last request. If the principal has sent
 	// no traffic to the site, it is shown those exits only if it is an observer, who may see the
 	// traffic of all principals.
 	if len(rows) == 0 && only != "" && principal.observed() == "" {
-		idle := []*activityView{{Key: only}}
+		idle := []*client.ActivityRow{activityViewOf(&usage.ActivityRow{Key: only}, 0)}
 		s.describeUsable(ctx, principal, idle)
-		return slices.DeleteFunc(idle, func(row *activityView) bool {
+		return slices.DeleteFunc(idle, func(row *client.ActivityRow) bool {
 			return row.Exits == nil || len(row.Exits.Unusable) == 0
 		})
 	}
@@ -43,7 +37,7 @@ func (s *trafficRoutes) withExits(
 
 // describeUsable adds to each row which exits the gateways can use for its site. It skips the rows
 // about which no gateway has responded.
-func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal, rows []*activityView) {
+func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal, rows []*client.ActivityRow) {
 	unusable := s.askForUnusable(ctx, principal, troubledFirst(rows))
 	if len(unusable) == 0 {
 		return
@@ -58,17 +52,17 @@ func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal
 
 	for _, row := range rows {
 		if causes, isKnown := unusable[row.Key]; isKnown {
-			maps.DeleteFunc(causes, func(name string, _ gatewayapi.SkipCause) bool { return !available[name] })
+			maps.DeleteFunc(causes, func(name, _ string) bool { return !available[name] })
 			names := slices.Sorted(maps.Keys(causes))
-			maps.DeleteFunc(causes, func(_ string, cause gatewayapi.SkipCause) bool { return cause == "" })
-			row.Exits = &exitsView{Available: len(available), Usable: len(available) - len(names), Unusable: names, Causes: causes}
+			maps.DeleteFunc(causes, func(_, cause string) bool { return cause == "" })
+			row.Exits = &client.SiteExits{Available: len(available), Usable: len(available) - len(names), Unusable: names, Causes: causes}
 		}
 	}
 }
 
 // troubledFirst returns the hosts of rows, beginning with the hosts that have problems. A gateway
 // with a large fleet examines only the first hosts.
-func troubledFirst(rows []*activityView) (hosts []string) {
+func troubledFirst(rows []*client.ActivityRow) (hosts []string) {
 	var others []string
 	for _, row := range rows {
 		switch {
@@ -104,7 +98,7 @@ func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal
 			causes := make([]gatewayapi.SkipCause, len(names))
 			copy(causes, reply.Causes[host]) // During an upgrade, a gateway may give none.
 			for i, name := range names {
-				byHost[host][name] = cmp.Or(byHost[host][name], causes[i])
+				byHost[host][name] = cmp.Or(byHost[host][name], string(causes[i]))
 			}
 		}
 	})

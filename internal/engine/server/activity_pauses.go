@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // maxPausedProxies bounds the total number of paused proxies in all rows of one activity response.
@@ -53,7 +54,7 @@ func (paused pausedProxies) add(p *fleet.Proxy, pauses []gatewayapi.Pause) {
 
 // describe adds to each row the proxies that are paused for the whole of its host. A proxy that is
 // paused for only one path or login is still usable, and is left out.
-func (paused pausedProxies) describe(rows []*activityView, index *site.Index) {
+func (paused pausedProxies) describe(rows []*client.ActivityRow, index *site.Index) {
 	room := maxPausedProxies
 	for _, row := range rows {
 		var names []string

@@ -10,19 +10,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // siteStates is what one principal may know about sites, apart from their traffic and cooldowns.
 type siteStates struct {
 	paced    pacedSites
-	blocks   []blockedGroupView
-	findings []siteFindingView
-	waiting  []waitingView
+	blocks   []client.BlockedGroup
+	findings []client.SiteFinding
+	waiting  []client.WaitingRequests
 	pages    func(host string) usage.SitePages
 	crawls   func() *crawls
 	now      time.Time
 	// aboutCrawls has the findings that are about a whole crawl, and so belong to no single site.
-	aboutCrawls []siteFindingView
+	aboutCrawls []client.SiteFinding
 }
 
 // siteStatesOf returns what principal may know about sites, apart from their traffic and cooldowns.
@@ -55,11 +56,11 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	}
 
 	for _, b := range s.o.Ledger.Blocks(principal.observed(), principal.sees) {
-		view := blockedGroupView{
+		view := client.BlockedGroup{
 			Namespace:   b.Group.Namespace,
 			Group:       b.Group.ID(),
 			Target:      b.Host,
-			NextTrialAt: timestamp(now.Add(b.NextTrial)),
+			NextTrialAt: now.Add(b.NextTrial),
 			ByVendor:    b.ByVendor,
 		}
 		view.NeverServed = states.crawls().neverServed(b.Host, lastPage(b.Host))
@@ -83,13 +84,13 @@ func (h *siteStates) hosts(only string) map[string]int {
 	for host := range paced {
 		for _, view := range h.paced.views(host) {
 			if view.Waiting > 0 {
-				add(host, view.Waiting)
+				add(host, int(view.Waiting))
 			}
 		}
 	}
 
 	for _, w := range h.waiting {
-		add(w.Target, w.Requests)
+		add(w.Target, int(w.Requests))
 	}
 	for _, b := range h.blocks {
 		add(b.Target, 0)
@@ -114,10 +115,10 @@ func (h *siteStates) platformHosts(only string) (hosts []string) {
 
 // describe adds pacing, blocks, findings, waiting requests and cooldowns to the rows of sites.
 // cooldowns has an entry for each row.
-func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns []lease.HostCooldowns) {
-	blocks := bySite(index, h.blocks, func(b blockedGroupView) (string, string) { return b.Namespace, b.Target })
-	findings := bySite(index, h.findings, func(f siteFindingView) (string, string) { return f.Namespace, f.Target })
-	waiting := map[string][]waitingView{}
+func (h *siteStates) describe(rows []*client.ActivityRow, index *site.Index, cooldowns []lease.HostCooldowns) {
+	blocks := bySite(index, h.blocks, func(b client.BlockedGroup) (string, string) { return b.Namespace, b.Target })
+	findings := bySite(index, h.findings, func(f client.SiteFinding) (string, string) { return f.Namespace, f.Target })
+	waiting := map[string][]client.WaitingRequests{}
 	for _, w := range h.waiting {
 		waiting[w.Target] = append(waiting[w.Target], w)
 	}
@@ -133,8 +134,8 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 		// may serve pages while the host that the finding names does not, so the time of this
 		// host's last page is used.
 		lastPage := func(string) time.Time { return pages.Last }
-		own := slices.DeleteFunc(findings(row.Key), func(f siteFindingView) bool {
-			return f.Target != row.Key && f.aboutOneHost()
+		own := slices.DeleteFunc(findings(row.Key), func(f client.SiteFinding) bool {
+			return f.Target != row.Key && isAboutOneHost(&f)
 		})
 		row.Findings = firstOf(correctDown(own, lastPage, h.now), maxRowFindings)
 		row.Waiting = firstOf(waiting[row.Key], maxRowFindings)
@@ -150,9 +151,9 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 	}
 }
 
-// aboutOneHost reports whether the finding f says nothing about the other hosts of the Site to
+// isAboutOneHost reports whether the finding f says nothing about the other hosts of the Site to
 // which its host belongs.
-func (f *siteFindingView) aboutOneHost() bool {
+func isAboutOneHost(f *client.SiteFinding) bool {
 	c := gatewayapi.Conclusion(f.Conclusion)
 	return f.Section != "" || f.Platform != "" || c.IsAboutPrincipal()
 }

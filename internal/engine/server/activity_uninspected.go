@@ -6,19 +6,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
-
-type unappliedView struct {
-	Namespace   string   `json:"namespace"`
-	Site        string   `json:"site"`
-	Fields      []string `json:"fields"`
-	Passthrough bool     `json:"passthrough,omitzero"`
-}
 
 // unappliedSites returns the Sites of the row's host that have settings which cannot be applied to
 // its uninspected traffic. A Site is considered if the host's traffic has used a proxy in the
 // Site's namespace.
-func unappliedSites(row *usage.ActivityRow, index *site.Index) (views []unappliedView) {
+func unappliedSites(row *usage.ActivityRow, index *site.Index) (views []client.UnappliedSite) {
 	if !row.Relayed && !row.Tunneled {
 		return nil
 	}
@@ -37,7 +31,7 @@ func unappliedSites(row *usage.ActivityRow, index *site.Index) (views []unapplie
 		}
 
 		if fields := spec.NeedingInspection(row.Tunneled); len(fields) > 0 {
-			views = append(views, unappliedView{
+			views = append(views, client.UnappliedSite{
 				Namespace:   namespace,
 				Site:        spec.Name,
 				Fields:      fields,

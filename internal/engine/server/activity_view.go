@@ -4,9 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
@@ -18,84 +17,19 @@ const (
 	maxRowFindings = 16
 )
 
-type activityView struct {
-	Key              string                   `json:"key"`
-	Address          string                   `json:"address,omitzero"`
-	Requests         int64                    `json:"requests"`
-	Failures         int64                    `json:"failures"`
-	Refused          int64                    `json:"refused,omitzero"`
-	PerSecond        float64                  `json:"perSecond"`
-	BytesUp          int64                    `json:"bytesUp"`
-	BytesDown        int64                    `json:"bytesDown"`
-	Bans             int64                    `json:"bans"`
-	CostPerHour      money.Amount             `json:"costPerHour"`
-	Inspected        *inspectedView           `json:"inspected,omitzero"`
-	Groups           []groupUseView           `json:"groups,omitempty"`
-	OnlyProxy        string                   `json:"onlyProxy,omitzero"`
-	OnlyProxyAddress string                   `json:"onlyProxyAddress,omitzero"`
-	Pacing           []pacingView             `json:"pacing,omitempty"`
-	BlockedGroups    []blockedGroupView       `json:"blockedGroups,omitempty"`
-	ExitsInCooldown  int                      `json:"exitsInCooldown,omitzero"`
-	PausedProxies    []string                 `json:"pausedProxies,omitempty"`
-	Exits            *exitsView               `json:"exits,omitzero"`
-	UnappliedSites   []unappliedView          `json:"unappliedSites,omitempty"`
-	CooldownUntil    time.Time                `json:"cooldownUntil,omitzero"`
-	Rejections       []rejectionView          `json:"rejections,omitempty"`
-	SessionMoves     usage.SessionMoves       `json:"sessionMoves,omitempty"`
-	BudgetRefusal    string                   `json:"budgetRefusal,omitzero"`
-	ProxyRefusal     *gatewayapi.ProxyRefusal `json:"proxyRefusal,omitzero"`
-	Findings         []siteFindingView        `json:"findings,omitempty"`
-	Waiting          []waitingView            `json:"waiting,omitempty"`
-	BannedGroups     []string                 `json:"bannedGroups,omitempty"`
-	LastPageAt       time.Time                `json:"lastPageAt,omitzero"`
-	NeverServed      bool                     `json:"neverServed,omitzero"`
-	OthersServe      bool                     `json:"othersServe,omitzero"`
-	PagesPerBan      int64                    `json:"pagesPerBan,omitzero"`
-}
-
-type rejectionView struct {
-	Sign  string `json:"sign"`
-	Tries int64  `json:"tries"`
-}
-
-type inspectedView struct {
-	OK               int64   `json:"ok"`
-	Banned           int64   `json:"banned"`
-	RateLimited      int64   `json:"rateLimited"`
-	Tries            int64   `json:"tries"`
-	BannedShare      float64 `json:"bannedShare"`
-	RateLimitedShare float64 `json:"rateLimitedShare"`
-	TriesPerRequest  float64 `json:"triesPerRequest"`
-	LatencyMillis    int64   `json:"latencyMillis"`
-	FetchMillis      int64   `json:"fetchMillis,omitzero"`
-	Rule             string  `json:"rule,omitzero"`
-	Forbidden        int64   `json:"forbidden,omitzero"`
-	ServerErrors     int64   `json:"serverErrors,omitzero"`
-	Controls         int64   `json:"controls,omitzero"`
-
-	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
-}
-
-type groupUseView struct {
-	Group    string `json:"group"`
-	Tier     int    `json:"tier"`
-	Rotating bool   `json:"rotating,omitzero"`
-	Requests int64  `json:"requests"`
-}
-
-func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView {
+func activityViewOf(row *usage.ActivityRow, window time.Duration) *client.ActivityRow {
 	served := float64(row.Connections) - float64(row.Failures) - float64(row.Results.Banned) - float64(row.Results.RateLimited)
-	view := &activityView{
+	view := &client.ActivityRow{
 		Key: row.Key, Requests: row.Connections, Failures: row.Failures,
 		Refused: row.Refused, PerSecond: ratio(max(served, 0), window.Seconds()),
 		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans,
-		CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
-		OnlyProxy: row.OnlyProxy(), SessionMoves: row.SessionMoves,
-		BudgetRefusal: row.BudgetRefusal, ProxyRefusal: row.ProxyRefusal,
+		CostPerHour: row.CostPerHour.String(), Inspected: inspectedViewOf(&row.Recent),
+		OnlyProxy: row.OnlyProxy(), SessionMoves: movesViewOf(row.SessionMoves),
+		BudgetRefusal: row.BudgetRefusal, ProxyRefusal: (*client.ProxyRefusal)(row.ProxyRefusal),
 	}
 
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {
-		view.Groups = append(view.Groups, groupUseView{
+		view.Groups = append(view.Groups, client.GroupActivity{
 			Group:    use.Group,
 			Tier:     int(use.Tier),
 			Rotating: use.Rotating,
@@ -104,12 +38,20 @@ func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView 
 	}
 
 	for _, rejection := range row.Rejections {
-		view.Rejections = append(view.Rejections, rejectionView(rejection))
+		view.Rejections = append(view.Rejections, client.Rejection(rejection))
 	}
 	return view
 }
 
-func inspectedViewOf(recent *usage.Recent) *inspectedView {
+func movesViewOf(moves usage.SessionMoves) map[string]int64 {
+	view := make(map[string]int64, len(moves))
+	for cause, count := range moves {
+		view[string(cause)] = count
+	}
+	return view
+}
+
+func inspectedViewOf(recent *usage.Recent) *client.InspectedActivity {
 	r := recent.Results
 	if r == (usage.Results{}) && recent.ServerErrors == 0 && recent.Controls == 0 && recent.InspectedFailures == 0 {
 		return nil
@@ -122,7 +64,7 @@ func inspectedViewOf(recent *usage.Recent) *inspectedView {
 	// A request whose body broke off counts as a failure, although it has had a response. That
 	// response is counted neither as blocked nor as a page.
 	failedAfterResponse := max(recent.ServerErrors, min(recent.Failures, r.Tries-blocked-r.OK))
-	view := &inspectedView{
+	view := &client.InspectedActivity{
 		OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, Rule: recent.Rule,
 		BannedShare:      ratio(float64(blocked-limited), float64(r.Tries)),
 		RateLimitedShare: ratio(float64(limited), float64(r.Tries)),

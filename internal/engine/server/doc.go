@@ -4,6 +4,10 @@
 //     steps of middleware first.
 //   - gatewayProtocol, in the files gateway*.go, serves gateways. Its contract is package gatewayapi.
 //
+// The public responses are the types of pkg/client, so a new field is added there and to openapi.json.
+// Only the responses about proxies, leases, cooldowns and access have types of their own, because the
+// client checks and reshapes them.
+//
 // Package listener serves the handler on an address, and bounds its connections.
 //
 // Clients get the credentials of a proxy only in responses about a lease, and only if the API requires a

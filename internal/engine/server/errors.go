@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // apiError is an error response. Its message may name fields and parameters, but never their values.
@@ -51,7 +52,7 @@ func notLeader() *apiError {
 // notServing returns the error of notLeader, extended with the kinds of object that the operator
 // cannot read. A leader that has never read the Sites or Budgets does not serve its status, so
 // clients can learn that reason only from this error.
-func notServing(unreadable []UnreadableKind) *apiError {
+func notServing(unreadable []client.UnreadableKind) *apiError {
 	err := notLeader()
 	for _, kind := range unreadable {
 		err.message += "; it cannot read " + kind.Kind + " objects from Kubernetes, and its log says why"

@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // maxReportedSpan bounds the durations that a gateway reports for its findings and waiting
@@ -20,40 +21,14 @@ const maxReportedSpan = gatewayapi.Millis(365 * 24 * time.Hour / time.Millisecon
 
 const maxSectionBytes = 256
 
-type siteFindingView struct {
-	Namespace   string  `json:"namespace"`
-	Target      string  `json:"target"`
-	Conclusion  string  `json:"conclusion"`
-	Unsure      bool    `json:"unsure,omitzero"`
-	Sign        string  `json:"sign,omitzero"`
-	Seconds     float64 `json:"seconds"`
-	PausedExits int     `json:"pausedExits,omitzero"`
-
-	EndsInSeconds float64 `json:"endsInSeconds,omitzero"`
-	Login         bool    `json:"login,omitzero"`
-	ForbiddenPath string  `json:"forbiddenPath,omitzero"`
-	Site          string  `json:"site,omitzero"`
-	AnyHostSite   string  `json:"anyHostSite,omitzero"`
-	Section       string  `json:"section,omitzero"`
-	Hosts         int     `json:"hosts,omitzero"`
-	Platform      string  `json:"platform,omitzero"`
-	Header        string  `json:"header,omitzero"`
-
-	TimeoutSeconds       float64 `json:"timeoutSeconds,omitzero"`
-	EnoughTimeoutSeconds float64 `json:"enoughTimeoutSeconds,omitzero"`
-	EnoughConnections    int     `json:"enoughConnections,omitzero"`
-
-	Responses int `json:"responses,omitzero"`
-	gatewayapi.Page
-}
-
 // findingViewOf converts a gateway's conclusion about a site, which was reported age ago, into its
 // form in API responses.
-func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
-	return siteFindingView{
+func findingViewOf(f *gatewayapi.Finding, age time.Duration) client.SiteFinding {
+	return client.SiteFinding{
 		Namespace: f.Namespace, Target: f.Host, Section: f.Section,
 		Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
-		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses, Page: f.Page,
+		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses,
+		Title: f.Page.Title, Redirect: f.Page.Redirect, RuleText: f.Page.RuleText,
 		Platform: f.Platform, Header: f.Header, Unsure: f.Unsure, ForbiddenPath: f.ForbiddenPath,
 		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
 		TimeoutSeconds:       f.Timeout.Duration().Seconds(),
@@ -81,13 +56,6 @@ func mergeKey(f *gatewayapi.Finding) gatewayapi.Finding {
 		Conclusion: f.Conclusion,
 		Login:      f.Login,
 	}
-}
-
-type waitingView struct {
-	Target      string  `json:"target"`
-	Cause       string  `json:"cause"`
-	Requests    int     `json:"requests"`
-	WaitSeconds float64 `json:"waitSeconds"`
 }
 
 // findingTable holds, for each gateway, the findings (conclusions about sites and proxies), the
@@ -165,9 +133,9 @@ func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
 // findings returns the merged findings that the requests of principal have run into, or all
 // findings if principal is empty, sorted by target. visible returns the namespaces to include, and
 // is called only if there is a finding.
-func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []siteFindingView {
+func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []client.SiteFinding {
 	namespaces := sync.OnceValue(visible)
-	merged := map[gatewayapi.Finding]siteFindingView{}
+	merged := map[gatewayapi.Finding]client.SiteFinding{}
 	reports := t.current(now)
 	examples := examplesOf(reports, principal)
 	for _, r := range reports {
@@ -186,7 +154,7 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 		}
 	}
 
-	return slices.SortedFunc(maps.Values(merged), func(a, b siteFindingView) int {
+	return slices.SortedFunc(maps.Values(merged), func(a, b client.SiteFinding) int {
 		return cmp.Or(cmp.Compare(a.Target, b.Target),
 			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion),
 			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign), cmp.Compare(a.Hosts, b.Hosts),
@@ -198,12 +166,12 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 // the site shows the problem, comes from the finding with the later stated end, or else from the
 // older finding. The result is not Unsure if one gateway is certain, but only if that gateway has
 // seen the chosen Sign.
-func mergeFindings(a, b siteFindingView) siteFindingView {
+func mergeFindings(a, b client.SiteFinding) client.SiteFinding {
 	sameSign := a.Sign == b.Sign
 	bothUnsure := a.Unsure && b.Unsure
 	if cmp.Or(cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds)) > 0 {
 		a.Sign = b.Sign
-		a.Page = b.Page
+		a.Title, a.Redirect, a.RuleText = b.Title, b.Redirect, b.RuleText
 		a.Unsure = b.Unsure
 	}
 
@@ -231,8 +199,8 @@ func leastKnown[N int | float64](a, b N) N { return cmp.Or(min(a, b), a, b) }
 
 // waiting adds up the waiting requests of principal, or of all principals if it is empty, by target
 // and cause. The longest wait comes first.
-func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
-	merged := map[waitingView]waitingView{}
+func (t *findingTable) waiting(principal string, now time.Time) []client.WaitingRequests {
+	merged := map[client.WaitingRequests]client.WaitingRequests{}
 	reports := t.current(now)
 	examples := examplesOf(reports, principal)
 	for _, r := range reports {
@@ -241,15 +209,15 @@ func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
 			if !isOwn(principal, w.Principal) {
 				continue
 			}
-			key := waitingView{Target: cmp.Or(replaced[ownHost{w.Principal, w.Host}], w.Host), Cause: string(w.Cause)}
+			key := client.WaitingRequests{Target: cmp.Or(replaced[ownHost{w.Principal, w.Host}], w.Host), Cause: string(w.Cause)}
 			sum := cmp.Or(merged[key], key)
-			sum.Requests += w.Count
+			sum.Requests += int64(w.Count)
 			sum.WaitSeconds = max(sum.WaitSeconds, w.Longest.Duration().Seconds())
 			merged[key] = sum
 		}
 	}
 
-	return slices.SortedFunc(maps.Values(merged), func(a, b waitingView) int {
+	return slices.SortedFunc(maps.Values(merged), func(a, b client.WaitingRequests) int {
 		return cmp.Or(cmp.Compare(b.WaitSeconds, a.WaitSeconds),
 			cmp.Compare(a.Target, b.Target), cmp.Compare(a.Cause, b.Cause))
 	})

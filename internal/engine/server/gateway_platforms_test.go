@@ -99,8 +99,8 @@ func TestOwnersRate_BelongsToItsSiteIsPrivateAndIsForgottenByUnban(t *testing.T)
 	})
 	f.askUnder(t, site.OwnerKey("ns/shop", "1a2b"), "shop.example", "a", 3)
 
-	own := []pacingView{{Namespace: "ns", Site: "shop", Total: "1/m", LearnedPerExit: "52/m", Waiting: 3}}
-	for principal, want := range map[string][]pacingView{"a": own, "observer": own, "b": nil} {
+	own := []client.PacedTarget{{Namespace: "ns", Site: "shop", Total: "1/m", LearnedPerExit: "52/m", Waiting: 3}}
+	for principal, want := range map[string][]client.PacedTarget{"a": own, "observer": own, "b": nil} {
 		if got := f.pacingSeenBy(t, principal)["shop.example"]; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s sees %+v, want %+v", principal, got, want)
 		}

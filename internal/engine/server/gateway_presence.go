@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
@@ -29,11 +30,6 @@ type gatewayPresence struct {
 	lastReport time.Time
 	// lastRefusal is when a gateway was last told that this replica does not serve.
 	lastRefusal time.Time
-}
-
-type gatewaysView struct {
-	Connected int  `json:"connected"`
-	Missing   bool `json:"missing"`
 }
 
 func newGatewayPresence(o *Options) *gatewayPresence {
@@ -67,7 +63,7 @@ func (p *gatewayPresence) forgetSilent(now time.Time) {
 
 // view returns the state of the gateways for the status response. It returns nil if no gateway is
 // expected, because none has reported and the installation advertises none.
-func (p *gatewayPresence) view() *gatewaysView {
+func (p *gatewayPresence) view() *client.GatewayStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -79,7 +75,7 @@ func (p *gatewayPresence) view() *gatewaysView {
 	now := p.o.Clock.Now()
 	p.forgetSilent(now)
 	silence := min(now.Sub(p.lastReport), now.Sub(p.lastRefusal), now.Sub(p.o.LeadingSince()))
-	return &gatewaysView{Connected: len(p.reported), Missing: silence >= missingAfter}
+	return &client.GatewayStatus{Connected: len(p.reported), Missing: silence >= missingAfter}
 }
 
 // ConnectedGateways returns how many gateways are reporting. expected is false on a standby, and in

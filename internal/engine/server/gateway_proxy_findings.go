@@ -10,19 +10,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // proxyFinding is a validated gatewayapi.ProxyFinding.
 type proxyFinding struct {
 	proxy types.NamespacedName
 	trait string
-}
-
-type proxyFindingView struct {
-	Namespace string `json:"namespace"`
-	Name      string `json:"name"`
-	Address   string `json:"address,omitzero"`
-	Trait     string `json:"trait"`
 }
 
 // proxyFindingsOf returns what a gateway's report says about single proxies, such as that one is
@@ -40,8 +34,8 @@ func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 
 // aboutProxies merges what the gateways have found about the proxies that principal may see, and
 // sorts the result by Trait, such as slow or flaky.
-func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, now time.Time) []proxyFindingView {
-	merged := map[proxyFinding]proxyFindingView{}
+func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, now time.Time) []client.ProxyFinding {
+	merged := map[proxyFinding]client.ProxyFinding{}
 	for _, r := range t.current(now) {
 		for _, f := range r.proxies {
 			p := proxies.Get(f.proxy)
@@ -49,7 +43,7 @@ func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, 
 				continue
 			}
 
-			view := proxyFindingView{Namespace: p.Key.Namespace, Name: p.Key.Name, Trait: f.trait}
+			view := client.ProxyFinding{Namespace: p.Key.Namespace, Name: p.Key.Name, Trait: f.trait}
 			if p.Endpoint.Host != "" {
 				view.Address = p.Endpoint.Address()
 			}
@@ -57,7 +51,7 @@ func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, 
 		}
 	}
 
-	return slices.SortedFunc(maps.Values(merged), func(a, b proxyFindingView) int {
+	return slices.SortedFunc(maps.Values(merged), func(a, b client.ProxyFinding) int {
 		return cmp.Or(cmp.Compare(a.Trait, b.Trait), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 }

@@ -265,8 +265,10 @@ func TestStatus_ShowsABlockedGroupOnlyToWhoMetItAndToObservers(t *testing.T) {
 	}})
 
 	f.clock.Step(10 * time.Second)
-	blocked := []blockedGroupView{{"ns", "pool/own", "shop.example", timestamp(epoch.Add(time.Minute)), false, false}}
-	check := func(want map[string][]blockedGroupView) {
+	blocked := []client.BlockedGroup{
+		{Namespace: "ns", Group: "pool/own", Target: "shop.example", NextTrialAt: epoch.Add(time.Minute)},
+	}
+	check := func(want map[string][]client.BlockedGroup) {
 		t.Helper()
 		for token, want := range want {
 			var got statusView
@@ -277,13 +279,13 @@ func TestStatus_ShowsABlockedGroupOnlyToWhoMetItAndToObservers(t *testing.T) {
 		}
 	}
 
-	check(map[string][]blockedGroupView{"team": blocked, "observer": blocked, "other": nil, "abroad": nil})
+	check(map[string][]client.BlockedGroup{"team": blocked, "observer": blocked, "other": nil, "abroad": nil})
 	f.as(t, "abroad", http.MethodDelete, "/v1/targets/shop.example/cooldowns")
 	f.as(t, "team", http.MethodDelete, "/v1/targets/shop.example/cooldowns?namespace=elsewhere")
 	f.as(t, "team", http.MethodDelete, "/v1/targets/news.example/cooldowns")
-	check(map[string][]blockedGroupView{"team": blocked})
+	check(map[string][]client.BlockedGroup{"team": blocked})
 	f.as(t, "team", http.MethodDelete, "/v1/targets/shop.example/cooldowns?namespace=ns")
-	check(map[string][]blockedGroupView{"team": nil})
+	check(map[string][]client.BlockedGroup{"team": nil})
 	f.want(t, http.StatusBadRequest, http.MethodDelete, "/v1/targets/Shop.example/cooldowns", "")
 	f.want(t, http.StatusBadRequest, http.MethodDelete, "/v1/targets/shop.example/cooldowns?namespace=", "")
 }

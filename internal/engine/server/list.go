@@ -2,8 +2,6 @@ package server
 
 import (
 	"bytes"
-	"encoding/json/jsontext"
-	"encoding/json/v2"
 	"net/http"
 	"strconv"
 	"sync"
@@ -111,17 +109,3 @@ func (w *listWriter) write(
 	}
 	_, _ = x.Write(b.Bytes())
 }
-
-// encode appends v to b as JSON. v must be encodable, which holds because every body is a struct of
-// this package made of plain values. The original encoding/json is not used, because it sorts the
-// attributes by reflection. That costs more than all other work for a lease apart from HTTP, and
-// for a long list several times the size of the list.
-func encode(b *bytes.Buffer, v any) {
-	if err := json.MarshalWrite(b, v, deterministic); err != nil {
-		panic(err)
-	}
-}
-
-// deterministic holds the JSON options of encode. Field names and map keys cannot repeat, so the
-// encoder need not check for duplicates.
-var deterministic = json.JoinOptions(json.Deterministic(true), jsontext.AllowDuplicateNames(true))

@@ -6,21 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
-
-type rememberedSiteView struct {
-	Namespace   string        `json:"namespace"`
-	Target      string        `json:"target"`
-	RatePerExit string        `json:"ratePerExit,omitzero"`
-	Refused     []refusalView `json:"refused,omitempty"`
-}
-
-type refusalView struct {
-	Proxy       string `json:"proxy"`
-	Address     string `json:"address,omitzero"`
-	ExitAddress string `json:"exitAddress,omitzero"`
-	At          string `json:"at"`
-}
 
 func (s *cooldownRoutes) listMemory(x *exchange, r *http.Request) {
 	params, failure := parameters(r.URL.RawQuery, "", "since")
@@ -36,7 +23,7 @@ func (s *cooldownRoutes) listMemory(x *exchange, r *http.Request) {
 
 	s.o.Memory.Expire(s.o.Clock.Now())
 	visible := namespacesWith(s.o.Fleet, x.principal.sees)
-	var views []rememberedSiteView
+	var views []client.RememberedSite
 	for _, remembered := range s.o.Memory.Sites(x.principal.observed(), since) {
 		view := s.viewOfMemory(&remembered, &x.principal)
 		if isEmpty := view.RatePerExit == "" && len(view.Refused) == 0; visible[view.Namespace] && !isEmpty {
@@ -47,8 +34,8 @@ func (s *cooldownRoutes) listMemory(x *exchange, r *http.Request) {
 }
 
 // viewOfMemory leaves out the proxies that are gone or that the principal may not see.
-func (s *cooldownRoutes) viewOfMemory(m *sitememory.Site, principal *Principal) rememberedSiteView {
-	view := rememberedSiteView{Namespace: m.Namespace, Target: m.Host}
+func (s *cooldownRoutes) viewOfMemory(m *sitememory.Site, principal *Principal) client.RememberedSite {
+	view := client.RememberedSite{Namespace: m.Namespace, Target: m.Host}
 	if m.RatePerExit > 0 {
 		view.RatePerExit = site.RateOf(m.RatePerExit).String()
 	}
@@ -56,7 +43,7 @@ func (s *cooldownRoutes) viewOfMemory(m *sitememory.Site, principal *Principal) 
 		key, _ := parseObjectKey(r.Name)
 		if p := s.o.Fleet.Get(key); p != nil && p.LeaseKey().ID() == r.ID && principal.sees(p) {
 			view.Refused = append(view.Refused,
-				refusalView{Proxy: r.Name, Address: addressOf(p), ExitAddress: p.Exit(), At: timestamp(r.At)})
+				client.RefusedProxy{Proxy: r.Name, Address: addressOf(p), ExitAddress: p.Exit(), At: r.At})
 		}
 	}
 	return view

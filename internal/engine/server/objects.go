@@ -3,10 +3,8 @@ package server
 import (
 	"cmp"
 	"encoding/json"
-	"encoding/json/jsontext"
 	"net/http"
 	"slices"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // Objects converts Sites and Budgets into their Kubernetes resources, with their current status.
@@ -25,18 +24,8 @@ type Objects interface {
 	DescribeBudget(*budget.Spec) v1alpha1.Budget
 }
 
-// objectView is a Site or a Budget in an API response. It has the spec and the status as Kubernetes
-// encodes them.
-type objectView struct {
-	Namespace string         `json:"namespace"`
-	Name      string         `json:"name"`
-	CreatedAt time.Time      `json:"createdAt,omitzero"`
-	Spec      jsontext.Value `json:"spec"`
-	Status    jsontext.Value `json:"status"`
-}
-
-func viewObject(o *metav1.ObjectMeta, spec, status any) *objectView {
-	v := &objectView{Namespace: o.Namespace, Name: o.Name, CreatedAt: o.CreationTimestamp.UTC()}
+func viewObject(o *metav1.ObjectMeta, spec, status any) *client.Object {
+	v := &client.Object{Namespace: o.Namespace, Name: o.Name, CreatedAt: o.CreationTimestamp.UTC()}
 	v.Spec, _ = json.Marshal(spec)     //nolint:errchkjson // the resource types always encode
 	v.Status, _ = json.Marshal(status) //nolint:errchkjson // as above
 	return v

@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // Defaults of Options.
@@ -120,7 +121,7 @@ type Options struct {
 	CutOffSince func() time.Time
 	// Unreadable returns the kinds of Kubernetes object that the operator cannot read. It can be
 	// nil, and must not block.
-	Unreadable func() []UnreadableKind
+	Unreadable func() []client.UnreadableKind
 	// Cluster is nil if the installation has no Kubernetes.
 	Cluster *Cluster
 	// WithoutPools says that the installation cannot have pools or providers, as with epx serve.
@@ -194,7 +195,7 @@ func (o *Options) complete() error {
 		o.Leading = func() bool { return true }
 	}
 	if o.Unreadable == nil {
-		o.Unreadable = func() []UnreadableKind { return nil }
+		o.Unreadable = func() []client.UnreadableKind { return nil }
 	}
 	if o.ClockLead == nil {
 		o.ClockLead = func() time.Duration { return 0 }

@@ -10,24 +10,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // maxHostSections bounds the rate-limited sections (path prefixes) that are listed for one host. It
 // also bounds the rate-limited hosting platforms that are listed under that host.
 const maxHostSections = 16
-
-type pacingView struct {
-	Namespace         string  `json:"namespace"`
-	Site              string  `json:"site,omitzero"`
-	Total             string  `json:"total,omitzero"`
-	PerExit           string  `json:"perExit,omitzero"`
-	LearnedPerExit    string  `json:"learnedPerExit,omitzero"`
-	CrawlDelaySeconds float64 `json:"crawlDelaySeconds,omitzero"`
-	Waiting           int     `json:"waiting"`
-	WaitSeconds       float64 `json:"waitSeconds"`
-	Section           string  `json:"section,omitzero"`
-	Platform          string  `json:"platform,omitzero"`
-}
 
 // pacedSites has the rate-limited sites of the namespaces in which a principal sees a proxy. The
 // zero value has no sites.
@@ -39,13 +27,13 @@ type pacedSites struct {
 	statuses   map[pace.Key]pace.Status
 	namespaces []string
 	// sections has the rate-limited sections (path prefixes) of each host.
-	sections map[string][]pacingView
+	sections map[string][]client.PacedTarget
 	// owned has the rate limits that apply to a single principal or to one of its credentials, by
 	// the key of their site.
 	owned map[pace.Key][]pace.Status
 	// platforms has the hosting platforms whose hosts share one rate limit, by the example host
 	// under which each platform is shown.
-	platforms map[string][]pacingView
+	platforms map[string][]client.PacedTarget
 }
 
 func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
@@ -55,7 +43,7 @@ func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 	}
 
 	p := pacedSites{principal: principal.observed(), index: s.o.Sites.Index(), statuses: map[pace.Key]pace.Status{}}
-	p.sections = map[string][]pacingView{}
+	p.sections = map[string][]client.PacedTarget{}
 	p.owned = map[pace.Key][]pace.Status{}
 	byPlatform := map[platformID][]pace.Status{}
 	visible, used := namespacesWith(s.o.Fleet, principal.sees), map[string]bool{}
@@ -101,7 +89,7 @@ func (p *pacedSites) hasAskedFor(status pace.Status) bool {
 // addPlatforms lists the rate limit of each hosting platform under the example host that a
 // gateway's finding names, or else under the host of one of the platform's latest requests.
 func (p *pacedSites) addPlatforms(byPlatform map[platformID][]pace.Status, examples platformExamples) {
-	p.platforms = map[string][]pacingView{}
+	p.platforms = map[string][]client.PacedTarget{}
 	for id, statuses := range byPlatform {
 		last := slices.MinFunc(statuses, func(a, b pace.Status) int { return cmp.Compare(a.Host, b.Host) })
 		host := cmp.Or(examples[id], last.Host)
@@ -113,9 +101,9 @@ func (p *pacedSites) addPlatforms(byPlatform map[platformID][]pace.Status, examp
 		for _, status := range statuses {
 			sum.Add(status, p.principal)
 		}
-		p.platforms[host] = append(p.platforms[host], pacingView{
+		p.platforms[host] = append(p.platforms[host], client.PacedTarget{
 			Namespace: id.namespace, Platform: id.name, LearnedPerExit: site.RateOf(sum.Learned).String(),
-			Waiting: sum.Waiting, WaitSeconds: sum.Wait.Seconds(),
+			Waiting: int64(sum.Waiting), WaitSeconds: sum.Wait.Seconds(),
 		})
 	}
 }
@@ -129,9 +117,9 @@ func (p *pacedSites) addSection(host, section string, status pace.Status) {
 
 	var sum usage.Pacing
 	sum.Add(status, p.principal)
-	view := pacingView{
+	view := client.PacedTarget{
 		Namespace: status.Namespace, Section: section, LearnedPerExit: site.RateOf(sum.Learned).String(),
-		Waiting: sum.Waiting, WaitSeconds: sum.Wait.Seconds(),
+		Waiting: int64(sum.Waiting), WaitSeconds: sum.Wait.Seconds(),
 	}
 	if spec := p.index.Find(status.Namespace, host).Spec; spec != nil {
 		view.Site = spec.Name
@@ -143,7 +131,7 @@ func (p *pacedSites) addSection(host, section string, status pace.Status) {
 // no totals yet. A pace.Status names the host of the last request, so that host is left out if the
 // request may have been another principal's.
 func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
-	for _, byHost := range []map[string][]pacingView{p.sections, p.platforms} {
+	for _, byHost := range []map[string][]client.PacedTarget{p.sections, p.platforms} {
 		for host := range byHost {
 			if _, listed := sums[host]; !listed {
 				sums[host] = usage.Totals{}
@@ -164,8 +152,8 @@ func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
 // views returns the rate limits that apply to host. The limits of the whole site come first,
 // followed by those of the hosting platforms and then those of the sections (path prefixes) of
 // host, each with the longest queue first.
-func (p *pacedSites) views(host string) []pacingView {
-	var views []pacingView
+func (p *pacedSites) views(host string) []client.PacedTarget {
+	var views []client.PacedTarget
 	for _, namespace := range p.namespaces {
 		governing := p.index.Find(namespace, host)
 		status, paced := p.statuses[pace.Key{Namespace: namespace, Site: governing.Key}]
@@ -183,10 +171,10 @@ func (p *pacedSites) views(host string) []pacingView {
 		}
 
 		stated := governing.RateLimit()
-		view := pacingView{
+		view := client.PacedTarget{
 			Namespace: namespace, Total: stated.Total.String(), PerExit: stated.PerExit.String(),
 			LearnedPerExit: site.RateOf(sum.Learned).String(),
-			Waiting:        sum.Waiting, WaitSeconds: sum.Wait.Seconds(),
+			Waiting:        int64(sum.Waiting), WaitSeconds: sum.Wait.Seconds(),
 		}
 		if governing.ObeysRobots() {
 			view.CrawlDelaySeconds = delay.RateLimit.Total.Interval().Seconds()
@@ -199,8 +187,8 @@ func (p *pacedSites) views(host string) []pacingView {
 	return slices.Concat(views, longestQueues(p.platforms[host]), longestQueues(p.sections[host]))
 }
 
-func longestQueues(views []pacingView) []pacingView {
-	sorted := slices.SortedFunc(slices.Values(views), func(a, b pacingView) int {
+func longestQueues(views []client.PacedTarget) []client.PacedTarget {
+	sorted := slices.SortedFunc(slices.Values(views), func(a, b client.PacedTarget) int {
 		return cmp.Or(cmp.Compare(b.Waiting, a.Waiting), cmp.Compare(a.Namespace, b.Namespace),
 			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Platform, b.Platform))
 	})

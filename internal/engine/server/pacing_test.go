@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // newPacedFixture has a proxy in ns and one in far. In both, a Site has shop.example and
@@ -63,7 +64,7 @@ func (f *fixture) callAs(t *testing.T, token, name, body string) answer {
 	return f.raw(t, []byte(strings.Replace(call(name, body), testToken, token, 1)))
 }
 
-func (f *fixture) pacingSeenBy(t *testing.T, principal string) map[string][]pacingView {
+func (f *fixture) pacingSeenBy(t *testing.T, principal string) map[string][]client.PacedTarget {
 	t.Helper()
 	var page struct {
 		Usage []usageView
@@ -71,7 +72,7 @@ func (f *fixture) pacingSeenBy(t *testing.T, principal string) map[string][]paci
 	}
 	f.callAs(t, principal, "GET /v1/usage?by=target", "").into(t, &page)
 
-	seen := map[string][]pacingView{}
+	seen := map[string][]client.PacedTarget{}
 	for _, u := range page.Usage {
 		seen[u.Key] = u.Pacing
 	}
@@ -99,7 +100,7 @@ func TestUsage_ShowsTheCrawlDelayOfEachHostWithItsQueue(t *testing.T) {
 	}
 
 	f.asGateway(t, http.MethodPost, gatewayapi.PacePath, gatewayapi.PaceRequest{Sites: demands})
-	want := map[string][]pacingView{
+	want := map[string][]client.PacedTarget{
 		"shop.example": {{Namespace: "ns", Site: "shop", CrawlDelaySeconds: 2, Waiting: 3, WaitSeconds: 2}},
 		"cdn.example":  {{Namespace: "ns", Site: "shop", CrawlDelaySeconds: year, Waiting: 3, WaitSeconds: 2}},
 	}
@@ -120,17 +121,17 @@ func TestUsage_ShowsAPrincipalOnlyItsOwnPacedSitesAndQueues(t *testing.T) {
 	f.askForTurns(t, "ns", "shop.example", map[string]int{"a": 3})
 	f.askForTurns(t, "far", "shop.example", map[string]int{"default": 7})
 	f.askForTurns(t, "ns", "news.example", map[string]int{"a": 1, "b": 4})
-	shop := func(namespace string, waiting int) pacingView {
-		return pacingView{
+	shop := func(namespace string, waiting int64) client.PacedTarget {
+		return client.PacedTarget{
 			Namespace: namespace, Site: "shop", Total: "1/m",
 			LearnedPerExit: "52/m", Waiting: waiting, WaitSeconds: 2,
 		}
 	}
 
-	news := func(waiting int) []pacingView {
-		return []pacingView{{Namespace: "ns", LearnedPerExit: "52/m", Waiting: waiting, WaitSeconds: 2}}
+	news := func(waiting int64) []client.PacedTarget {
+		return []client.PacedTarget{{Namespace: "ns", LearnedPerExit: "52/m", Waiting: waiting, WaitSeconds: 2}}
 	}
-	for principal, want := range map[string]map[string][]pacingView{
+	for principal, want := range map[string]map[string][]client.PacedTarget{
 		"a":        {"shop.example": {shop("ns", 3)}, "news.example": news(1)},
 		"b":        {"news.example": news(4)},
 		"observer": {"shop.example": {shop("far", 7), shop("ns", 3)}, "news.example": news(5)},

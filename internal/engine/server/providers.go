@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/preflight"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // ProviderChecker runs the checks of a provider. Its errors are those of preflight.Runner.
@@ -19,19 +20,6 @@ type ProviderChecker interface {
 
 // maxCheckParameter bounds each query parameter of a request that runs a provider's checks, in bytes.
 const maxCheckParameter = 1024
-
-type providerCheckView struct {
-	Type            string        `json:"type"`
-	Account         string        `json:"account,omitzero"`
-	OperatorVersion string        `json:"operatorVersion"`
-	Findings        []findingView `json:"findings"`
-}
-
-type findingView struct {
-	Check   string `json:"check"`
-	Result  string `json:"result"`
-	Message string `json:"message"`
-}
 
 // checkProvider runs the checks of a provider. Only the holder of DISCOVERY_TOKEN may call it,
 // because it uses the provider's credentials and describes its account.
@@ -60,9 +48,10 @@ func (s *publicAPI) checkProvider(x *exchange, r *http.Request) {
 	case err != nil:
 		x.fail(&apiError{http.StatusNotFound, "unknown_provider", "the operator has no such provider"})
 	default:
-		view := providerCheckView{Type: report.Type, Account: report.Account, OperatorVersion: version.Line("operator")}
+		view := client.ProviderCheck{Type: report.Type, Account: report.Account, OperatorVersion: version.Line("operator")}
 		for _, f := range report.Findings {
-			view.Findings = append(view.Findings, findingView{string(f.Subject), string(f.Result), f.Message})
+			view.Findings = append(view.Findings,
+				client.Finding{Check: string(f.Subject), Result: string(f.Result), Message: f.Message})
 		}
 		x.json(http.StatusOK, view)
 	}

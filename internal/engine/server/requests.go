@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const defaultRecent = 100
@@ -71,7 +72,7 @@ func (s *trafficRoutes) collect(r *http.Request, principal string, page *recentP
 type recentPage struct {
 	query     gatewayapi.RecentQuery
 	cursor    recentCursor
-	requests  []*requestView
+	requests  []*client.RecentRequest
 	connected int
 	responded int
 }
@@ -85,8 +86,8 @@ func (p *recentPage) add(reply *recentReply) {
 		}
 	}
 
-	slices.SortStableFunc(p.requests, func(a, b *requestView) int {
-		return cmp.Or(a.ended.Compare(b.ended), cmp.Compare(a.Gateway, b.Gateway))
+	slices.SortStableFunc(p.requests, func(a, b *client.RecentRequest) int {
+		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Gateway, b.Gateway))
 	})
 	p.requests = lastOf(p.requests, p.query.Limit)
 }

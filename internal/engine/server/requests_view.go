@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // These constants bound the texts that a gateway sends. A longer text is truncated, so that one odd
@@ -17,74 +17,18 @@ const (
 	maxNameBytes = 320
 )
 
-type requestView struct {
-	ended          time.Time
-	Time           string `json:"time"`
-	DurationMillis int64  `json:"durationMillis"`
-	WaitMillis     int64  `json:"waitMillis,omitzero"`
-	Gateway        string `json:"gateway"`
-	Principal      string `json:"principal"`
-	Session        string `json:"session,omitzero"`
-	Moved          string `json:"moved,omitzero"`
-	Method         string `json:"method"`
-	Host           string `json:"host"`
-	Path           string `json:"path,omitzero"`
-	endingView
-	Tries        []tryView `json:"tries"`
-	OmittedTries int       `json:"omittedTries,omitzero"`
-	StopRule     string    `json:"stopRule,omitzero"`
-	ExitRule     string    `json:"exitRule,omitzero"`
-
-	OwnRequests        []ownRequestView `json:"ownRequests,omitempty"`
-	OmittedOwnRequests int              `json:"omittedOwnRequests,omitzero"`
-}
-
-type ownRequestView struct {
-	Reason    string `json:"reason"`
-	TryNumber int    `json:"tryNumber,omitzero"`
-	Proxy     string `json:"proxy"`
-	Result    string `json:"result"`
-	Status    int    `json:"status,omitzero"`
-}
-
-type endingView struct {
-	Result string `json:"result"`
-	Status int    `json:"status,omitzero"`
-	Rule   string `json:"rule,omitzero"`
-	Error  string `json:"error,omitzero"`
-}
-
-type tryView struct {
-	Proxy   string      `json:"proxy"`
-	Address string      `json:"address,omitzero"`
-	Group   string      `json:"group"`
-	Exit    string      `json:"exit,omitzero"`
-	Tier    policy.Tier `json:"tier"`
-	endingView
-	Verdict     string `json:"verdict,omitzero"`
-	VerdictRule string `json:"verdictRule,omitzero"`
-	NextRules   string `json:"nextRules,omitzero"`
-	Kind        string `json:"kind,omitzero"`
-
-	Class            string `json:"class,omitzero"`
-	Time             string `json:"time,omitzero"`
-	DurationMillis   int64  `json:"durationMillis,omitzero"`
-	WaitMillis       int64  `json:"waitMillis,omitzero"`
-	RetryAfterMillis int64  `json:"retryAfterMillis,omitzero"`
-}
-
-func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView {
+func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *client.RecentRequest {
 	// The gateway sends the request's age and not a time, so that its clock need not agree with
 	// other clocks.
 	ended := from.at.Add(-max(r.Age.Duration(), 0))
 	path, _, _ := strings.Cut(r.Path, "?")
 	tries := lastOf(r.Tries, gatewayapi.MaxRecentTries)
-	v := &requestView{
-		ended: ended, Time: timestamp(ended), DurationMillis: max(int64(r.Took), 0), Gateway: from.gateway,
+	v := &client.RecentRequest{
+		Time: ended, DurationMillis: max(int64(r.Took), 0), Gateway: from.gateway,
 		Principal: clipped(r.Principal, maxNameBytes), Session: clipped(r.Session, maxWordBytes),
 		Method: clipped(r.Method, maxWordBytes), Host: clipped(r.Host, maxNameBytes),
-		Path:       clipped(path, gatewayapi.MaxRecentPath),
-		endingView: viewOfEnding(r.Ending), OmittedTries: max(r.Omitted, 0) + len(r.Tries) - len(tries),
+		Path:          clipped(path, gatewayapi.MaxRecentPath),
+		RequestEnding: viewOfEnding(r.Ending), OmittedTries: max(r.Omitted, 0) + len(r.Tries) - len(tries),
 		StopRule: clipped(r.StopRule, maxWordBytes), ExitRule: clipped(r.ExitRule, maxWordBytes),
 	}
 	v.WaitMillis = min(max(int64(r.Waited), 0), v.DurationMillis)
@@ -100,7 +44,7 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 	own := lastOf(r.Own, gatewayapi.MaxOwnRequests)
 	v.OmittedOwnRequests = max(r.OmittedOwn, 0) + len(r.Own) - len(own)
 	for _, o := range own {
-		v.OwnRequests = append(v.OwnRequests, ownRequestView{
+		v.OwnRequests = append(v.OwnRequests, client.OwnRequest{
 			Reason: clipped(o.Reason, maxWordBytes), TryNumber: max(o.Try, 0), Proxy: clipped(o.Proxy, maxNameBytes),
 			Result: clipped(string(o.Result), maxWordBytes), Status: o.Status,
 		})
@@ -108,21 +52,21 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 	return v
 }
 
-func viewOfTry(t *gatewayapi.RecentTry, arrived time.Time) tryView {
-	return tryView{
+func viewOfTry(t *gatewayapi.RecentTry, arrived time.Time) client.RecentTry {
+	return client.RecentTry{
 		Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes),
-		Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
-		endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
+		Exit: clipped(t.Exit, maxWordBytes), Tier: int(t.Tier),
+		RequestEnding: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
 		VerdictRule: clipped(t.VerdictRule, maxWordBytes), Kind: clipped(string(t.Kind), maxWordBytes),
 		NextRules: clipped(t.NextRules, gatewayapi.MaxNextRules*maxWordBytes),
 		Class:     clipped(string(t.Class), maxWordBytes), DurationMillis: max(int64(t.Took), 0),
 		WaitMillis: max(int64(t.Waited), 0), RetryAfterMillis: max(int64(t.RetryAfter), 0),
-		Time: timestamp(arrived.Add(max(t.Began.Duration(), 0))),
+		Time: arrived.Add(max(t.Began.Duration(), 0)),
 	}
 }
 
-func viewOfEnding(e gatewayapi.Ending) endingView {
-	return endingView{
+func viewOfEnding(e gatewayapi.Ending) client.RequestEnding {
+	return client.RequestEnding{
 		Result: clipped(string(e.Result), maxWordBytes), Status: e.Status,
 		Rule: clipped(e.Rule, maxNameBytes), Error: clipped(e.Error, maxWordBytes),
 	}

@@ -3,11 +3,11 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"encoding/json/jsontext"
 	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // Cluster has the operator's view of its Kubernetes objects. Its functions must not block, and the
@@ -15,21 +15,12 @@ import (
 type Cluster struct {
 	Pools          func(context.Context) []v1alpha1.ProxyPool
 	Providers      func() []v1alpha1.ProviderHealth
-	RejectedWrites func() []RejectedWrite
-}
-
-// RejectedWrite is a write of the operator that the Kubernetes API server keeps rejecting.
-type RejectedWrite struct {
-	Kind      string    `json:"kind"`
-	Namespace string    `json:"namespace,omitempty"`
-	Name      string    `json:"name"`
-	Since     time.Time `json:"since"`
-	Error     string    `json:"error,omitempty"`
+	RejectedWrites func() []client.RejectedWrite
 }
 
 // describe adds to view what the principal may know. Only an observer gets messages, because they
 // can describe a cloud account or quote a policy.
-func (c *Cluster) describe(ctx context.Context, pr *Principal, view *statusView) {
+func (c *Cluster) describe(ctx context.Context, pr *Principal, view *client.ClusterStatus) {
 	for _, pool := range c.Pools(ctx) {
 		if pr.seesAllOf(pool.Namespace) && len(view.Pools) < maxLimit {
 			view.Pools = append(view.Pools, asResource(poolSummary(&pool, pr.Observer)))
@@ -84,7 +75,7 @@ func poolSummary(pool *v1alpha1.ProxyPool, withMessages bool) *v1alpha1.ProxyPoo
 }
 
 // asResource encodes an object as Kubernetes does.
-func asResource(object any) jsontext.Value {
+func asResource(object any) json.RawMessage {
 	encoded, _ := json.Marshal(object) //nolint:errchkjson // the resource types always encode
 	return encoded
 }

@@ -4,15 +4,17 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func TestStatus_OnlyAnObserverLearnsWhyAKindCannotBeRead(t *testing.T) {
-	secrets := UnreadableKind{
+	secrets := client.UnreadableKind{
 		Kind: "Secret", Since: epoch, Effect: "nothing is delivered", Error: "cannot decrypt other/name",
 	}
 	f := newFixture(t, func(o *Options) {
 		o.Tokens = tokens{"team": {Name: "team"}, "observer": {Name: "observer", Observer: true}}
-		o.Unreadable = func() []UnreadableKind { return []UnreadableKind{secrets} }
+		o.Unreadable = func() []client.UnreadableKind { return []client.UnreadableKind{secrets} }
 	})
 
 	for token, wantError := range map[string]string{"team": "", "observer": secrets.Error} {
@@ -28,8 +30,8 @@ func TestStatus_OnlyAnObserverLearnsWhyAKindCannotBeRead(t *testing.T) {
 func TestStatus_AReplicaThatDoesNotServeNamesTheKindsThatItCannotRead(t *testing.T) {
 	f := newFixture(t, func(o *Options) {
 		o.Leading = func() bool { return false }
-		o.Unreadable = func() []UnreadableKind {
-			return []UnreadableKind{{Kind: "Site", Error: "cannot decrypt other/name"}}
+		o.Unreadable = func() []client.UnreadableKind {
+			return []client.UnreadableKind{{Kind: "Site", Error: "cannot decrypt other/name"}}
 		}
 	})
 

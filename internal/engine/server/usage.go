@@ -7,12 +7,20 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
+// usageView is an entry of /v1/usage, which the client reads as two types.
 type usageView struct {
-	Key string `json:"key"`
-	usage.Totals
-	Pacing []pacingView `json:"pacing,omitempty"`
+	client.Usage
+	Pacing []client.PacedTarget `json:"pacing,omitempty"`
+}
+
+func usageViewOf(key string, t usage.Totals) client.Usage {
+	return client.Usage{
+		Key: key, Connections: t.Connections, BytesUp: t.BytesUp, BytesDown: t.BytesDown,
+		Failures: t.Failures, Bans: t.Bans, Results: client.UsageResults(t.Results), Refused: t.Refused,
+	}
 }
 
 const byTime usage.By = "time"
@@ -74,7 +82,7 @@ func (s *trafficRoutes) listUsage(x *exchange, r *http.Request) {
 
 	keys, next := q.page(slices.Sorted(maps.Keys(sums)))
 	s.lists.write(x, r, "usage", len(keys), func(i int) any {
-		return &usageView{keys[i], sums[keys[i]], paced.views(keys[i])}
+		return &usageView{usageViewOf(keys[i], sums[keys[i]]), paced.views(keys[i])}
 	}, next)
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
@@ -20,16 +20,6 @@ const (
 	// reportLife is how long a usage report is kept for the request for its next page.
 	reportLife = time.Minute
 )
-
-type costView struct {
-	Key string `json:"key"`
-	usage.Totals
-	LatencyMillis int64               `json:"latencyMillis"`
-	Cost          money.Amount        `json:"cost"`
-	TrafficCost   money.Amount        `json:"trafficCost"`
-	HourlyCost    money.Amount        `json:"hourlyCost"`
-	Cache         gatewayapi.CacheUse `json:"cache,omitzero"`
-}
 
 // listUsageRange responds with a page of the long-term usage, which comes from the archive.
 func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuery) {
@@ -51,12 +41,25 @@ func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuer
 
 	view := func(i int) any {
 		f := report.Sums[keys[i]]
-		return &costView{keys[i], f.Totals, f.LatencyMillis, f.Cost(), f.TrafficCost, f.HourlyCost, f.Cache}
+		return &client.UsageCost{
+			Usage: usageViewOf(keys[i], f.Totals), LatencyMillis: f.LatencyMillis, Cache: cacheViewOf(f.Cache),
+			Cost: f.Cost().String(), TrafficCost: f.TrafficCost.String(), HourlyCost: f.HourlyCost.String(),
+		}
 	}
 
 	covered := fmt.Sprintf(`"since":%q,"until":%q`, report.Since.UTC().Format(time.RFC3339),
 		report.Until.UTC().Format(time.RFC3339))
 	s.lists.write(x, r, "usage", len(keys), view, next, covered)
+}
+
+func cacheViewOf(use gatewayapi.CacheUse) client.UsageCache {
+	if use == (gatewayapi.CacheUse{}) {
+		return client.UsageCache{}
+	}
+	return client.UsageCache{
+		Hits: use.Hits, SavedBytes: use.SavedBytes, SavedCost: use.SavedCost.String(),
+		AvoidableBytes: use.AvoidableBytes, AvoidableCost: use.AvoidableCost.String(),
+	}
 }
 
 func (s *trafficRoutes) addUp(r *http.Request, principal string, q usage.Query) (*report, *apiError) {
