@@ -102,6 +102,9 @@ linters:
         parts-of-run:
           files: ["**/internal/**", "!**/internal/cli/cmd/run/**", "!$test"]
           deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/}]
+        gateway-parts: # what epx shares with the gateway is in crawl
+          files: ["**/internal/{cli,host}/**"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/, desc: use internal/crawl or egressgateway}]
         cobra:
           files: ["$all", "!**/internal/cli/**", "!$test"]
           deny: [{pkg: github.com/spf13/cobra, desc: only internal/cli knows the commands}]

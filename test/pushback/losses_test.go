@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 

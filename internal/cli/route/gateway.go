@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -47,7 +47,7 @@ func Find(ctx context.Context, in *factory.Installation, r *Flags) (*Gateway, er
 		if !gatewayapi.ValidSession(id) {
 			return nil, exit.Usagef("%s is not the ID that epx run has set; unset it", EnvRun)
 		}
-		parameters = append(parameters, runs.MemberWord+id)
+		parameters = append(parameters, runapi.MemberWord+id)
 	}
 
 	c, err := apiAs(ctx, in, r.As)

@@ -152,6 +152,12 @@ const (
 	CodeHostNotAllowed   = "host_not_allowed"
 )
 
+// CodeInvalidCredentials is the error code for a user name or password that the gateway rejects.
+const CodeInvalidCredentials = "invalid_credentials"
+
+// CodeUpstreamRefused is the error code of a try whose proxy rejects its credentials or the destination.
+const CodeUpstreamRefused = "upstream_refused"
+
 // CodeSiteUnreachable is the error code of a try whose proxy cannot reach the site.
 const CodeSiteUnreachable = "destination_unavailable"
 

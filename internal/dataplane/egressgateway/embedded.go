@@ -9,10 +9,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/memory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )
 
@@ -37,12 +39,12 @@ type Embedded struct {
 // Hooks connect an embedded gateway to its only client. Each field can be nil.
 type Hooks struct {
 	// OnEvent is called for each event of a client, as in forwardproxy.Config.
-	OnEvent func(forwardproxy.Event)
+	OnEvent func(clientevent.Event)
 	// ClientStopping reports whether the gateway's only client has been told to stop.
 	ClientStopping func() bool
 	// Run, unless it is nil, tracks the invocation of the command epx run to which every request
 	// belongs.
-	Run *runs.Run
+	Run *RunTracker
 	// Applied is called with each update from the operator once it is in effect, as in
 	// gateway.Options.
 	Applied func(*gatewayapi.Update)
@@ -51,6 +53,12 @@ type Hooks struct {
 	// OwnPort is a second listener, at which the client needs no password.
 	OwnPort forwardproxy.VouchingListener
 }
+
+// RunTracker tracks the requests of the epx run that an embedded gateway serves.
+type RunTracker = runs.Run
+
+// NewRunTracker returns a RunTracker that records the outcomes of its requests in ledger.
+func NewRunTracker(ledger *losses.Ledger) *RunTracker { return runs.New(ledger) }
 
 // Run runs the gateway until ctx ends, and returns after the gateway has sent its last report to
 // the operator.

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
@@ -45,7 +46,7 @@ func (s *Server) admit(socket net.Conn, vouching VouchingListener) {
 	case s.killed.Err() != nil:
 		c.Cut()
 	case len(s.conns) >= s.cfg.MaxConnections && !s.displaceIdle():
-		s.cfg.OnEvent(MetConnectionLimit)
+		s.cfg.OnEvent(clientevent.MetConnectionLimit)
 		s.turnAway(c.Conn, s.cfg.Overloaded)
 	default:
 		s.conns[c] = struct{}{}

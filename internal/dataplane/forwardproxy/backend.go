@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
@@ -28,7 +29,7 @@ type Route interface {
 	ChecksServerName() bool
 	CheckServerName(name string) *message.Failure
 	// Observe receives the events of an admitted client, as Config.OnEvent does. It must not block.
-	Observe(Event)
+	Observe(clientevent.Event)
 	// LogValues returns further keys and values for the access log.
 	LogValues() []any
 	// Close ends the route, after the body of its response was closed.

@@ -11,6 +11,7 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
@@ -105,7 +106,7 @@ type Config struct {
 	// must not block.
 	Observe func(*message.Failure)
 	// OnEvent is called concurrently for each Event, unless it is nil. It must not block.
-	OnEvent func(Event)
+	OnEvent func(clientevent.Event)
 }
 
 // withDefaults fills in what is unset and checks the rest.
@@ -120,7 +121,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Observe = func(*message.Failure) {}
 	}
 	if c.OnEvent == nil {
-		c.OnEvent = func(Event) {}
+		c.OnEvent = func(clientevent.Event) {}
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
@@ -189,22 +190,22 @@ func (c *conn) request(timed bool) next {
 // rejects it.
 func (c *conn) authenticate(username, password string, ok bool) *message.Failure {
 	if !ok {
-		c.server.cfg.OnEvent(SentNoCredentials)
+		c.server.cfg.OnEvent(clientevent.SentNoCredentials)
 	}
 	route, f := c.server.cfg.Backend.Admit(username, password, ok)
 	if f != nil {
 		switch {
 		case f.Code == c.server.cfg.Overloaded.Code:
-			c.server.cfg.OnEvent(MetConnectionLimit)
+			c.server.cfg.OnEvent(clientevent.MetConnectionLimit)
 		case f.Status >= http.StatusInternalServerError:
-			c.server.cfg.OnEvent(FoundUnavailable)
+			c.server.cfg.OnEvent(clientevent.FoundUnavailable)
 		case ok:
-			c.server.cfg.OnEvent(SentWrongCredentials)
+			c.server.cfg.OnEvent(clientevent.SentWrongCredentials)
 		}
 		return f
 	}
 
-	c.server.cfg.observe(route, Authenticated)
+	c.server.cfg.observe(route, clientevent.Authenticated)
 	c.route = route
 	c.server.identified(c)
 	return nil
@@ -240,7 +241,7 @@ func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Fail
 	req.Memo = &c.memo
 	c.awaitsInTLS.Store(c.Conn != c.socket && req.Length == 0)
 	c.Suspend()
-	c.server.cfg.observe(c.route, BeganRequest)
+	c.server.cfg.observe(c.route, clientevent.BeganRequest)
 	resp, f := c.route.RoundTrip(c.ctx, req)
 	c.server.cfg.observe(c.route, endOf(resp, f))
 	c.Touch()

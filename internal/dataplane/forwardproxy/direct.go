@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
@@ -108,7 +109,7 @@ func (*Direct) ChecksServerName() bool { return false }
 func (*Direct) CheckServerName(string) *message.Failure { return nil }
 
 // Observe implements Route.
-func (*Direct) Observe(Event) {}
+func (*Direct) Observe(clientevent.Event) {}
 
 // LogValues implements Route.
 func (*Direct) LogValues() []any { return nil }

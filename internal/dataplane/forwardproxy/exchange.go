@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
@@ -79,9 +80,9 @@ func (x *exchange) refuseHead(err error) next {
 
 	switch {
 	case x.inspected != nil && x.inspected.to.Inside == message.TLSTunnel:
-		x.server.cfg.observe(x.inspected.tunnel, SentBadHead)
+		x.server.cfg.observe(x.inspected.tunnel, clientevent.SentBadHead)
 	case errors.Is(err, http1.ErrTooLarge): // A client of a shared gateway sees this response at its local port.
-		x.server.cfg.OnEvent(SentBadHead)
+		x.server.cfg.OnEvent(clientevent.SentBadHead)
 	}
 	x.begin("")
 	x.request = http1.Head{Close: true}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
@@ -74,7 +75,7 @@ func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Fail
 		return nil, closeNow, f
 	}
 	if !strings.HasSuffix(d.Address, ":80") {
-		c.server.cfg.observe(c.route, OpenedOpaqueTunnel)
+		c.server.cfg.observe(c.route, clientevent.OpenedOpaqueTunnel)
 	}
 	return resp.Fields, startTunnel, nil
 }
@@ -113,7 +114,7 @@ func (c *conn) startInspection() next {
 		if rejectsCertificate(err) {
 			in.CertificateRejected()
 		}
-		c.server.cfg.observe(c.inspected.tunnel, LeftAfterCertificate)
+		c.server.cfg.observe(c.inspected.tunnel, clientevent.LeftAfterCertificate)
 		c.answered(handshakeFailed.Status, handshakeFailed)
 		return closeNow
 	}
@@ -297,11 +298,11 @@ func (c *conn) serveInspected() next {
 // because the arrival of a request shows whether the client trusts the certificate.
 func (c *conn) awaitFirstRequest() bool {
 	if c.awaitRequest() {
-		c.server.cfg.observe(c.inspected.tunnel, AcceptedCertificate)
+		c.server.cfg.observe(c.inspected.tunnel, clientevent.AcceptedCertificate)
 		return true
 	}
 	if c.Aborted() == nil {
-		c.server.cfg.observe(c.inspected.tunnel, LeftAfterCertificate)
+		c.server.cfg.observe(c.inspected.tunnel, clientevent.LeftAfterCertificate)
 	}
 	return false
 }

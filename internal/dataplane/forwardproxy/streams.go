@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
@@ -28,7 +29,7 @@ func (c *conn) serveStreams() next {
 	var hasAsked atomic.Bool
 	handle := func(x *http2.Exchange) {
 		if !hasAsked.Swap(true) {
-			c.server.cfg.observe(c.inspected.tunnel, AcceptedCertificate)
+			c.server.cfg.observe(c.inspected.tunnel, clientevent.AcceptedCertificate)
 		}
 		c.serveStream(x)
 	}
@@ -44,7 +45,7 @@ func (c *conn) serveStreams() next {
 
 	server.Serve()
 	if !hasAsked.Load() && c.Aborted() == nil && !c.server.closing.Load() {
-		c.server.cfg.observe(c.inspected.tunnel, LeftAfterCertificate)
+		c.server.cfg.observe(c.inspected.tunnel, clientevent.LeftAfterCertificate)
 	}
 	return closeGently
 }
@@ -99,7 +100,7 @@ func (c *conn) serveStream(x *http2.Exchange) {
 func (s *stream) admit(in *inspected) (Route, *message.Failure) {
 	switch {
 	case s.exchange.TooLarge:
-		s.cfg.observe(in.tunnel, SentBadHead)
+		s.cfg.observe(in.tunnel, clientevent.SentBadHead)
 		return nil, badRequest(http1.ErrTooLarge)
 	case s.exchange.Head.Method == http.MethodConnect:
 		return nil, badRequest(errNestedConnect)
@@ -107,7 +108,7 @@ func (s *stream) admit(in *inspected) (Route, *message.Failure) {
 
 	route, full := in.Stream()
 	if full != nil {
-		s.cfg.observe(in.tunnel, MetConnectionLimit)
+		s.cfg.observe(in.tunnel, clientevent.MetConnectionLimit)
 	}
 	return route, full
 }
@@ -121,7 +122,7 @@ func (s *stream) forward(route Route, to message.Destination) {
 	}
 
 	s.Suspend()
-	s.cfg.observe(route, BeganRequest)
+	s.cfg.observe(route, clientevent.BeganRequest)
 	resp, f := route.RoundTrip(x.Context, &s.request)
 	s.cfg.observe(route, endOf(resp, f))
 	s.Touch()

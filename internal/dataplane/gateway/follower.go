@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
@@ -31,7 +32,7 @@ func (follower) ChecksServerName() bool { return false }
 func (follower) CheckServerName(string) *message.Failure { return nil }
 
 // Observe implements forwardproxy.Route.
-func (follower) Observe(forwardproxy.Event) {}
+func (follower) Observe(clientevent.Event) {}
 
 // LogValues implements forwardproxy.Route.
 func (f follower) LogValues() []any { return []any{"principal", f.client.Principal} }

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/distrust"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/operatorclient"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/affinity"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/pagewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"

@@ -8,15 +8,16 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/distrust"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/filter"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
@@ -221,14 +222,14 @@ func (r *route) count() {
 }
 
 // Observe implements forwardproxy.Route.
-func (r *route) Observe(e forwardproxy.Event) {
+func (r *route) Observe(e clientevent.Event) {
 	if r.client.run != nil {
 		r.client.run.Observe(e)
 	}
 	switch e { //nolint:exhaustive // Only a run counts the others.
-	case forwardproxy.AcceptedCertificate:
+	case clientevent.AcceptedCertificate:
 		r.g.distrust.Accepted(r.client.Principal, r.g.o.Clock.Now())
-	case forwardproxy.LeftAfterCertificate:
+	case clientevent.LeftAfterCertificate:
 		r.g.distrust.Left(r.unusedTunnel(), r.g.o.Clock.Now())
 	}
 }

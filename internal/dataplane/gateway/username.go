@@ -11,10 +11,11 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
 )
 
 const (
@@ -39,10 +40,10 @@ const pinPrefix = "pin/"
 type parameters struct {
 	exits.Client
 	inspect bool
-	// runID is the ID that follows runs.MemberWord in the user name, or empty. It names the run (of
+	// runID is the ID that follows runapi.MemberWord in the user name, or empty. It names the run (of
 	// epx run) to which the client belongs.
 	runID string
-	// followedID is the ID that follows runs.FollowWord in the user name, or empty. It names the
+	// followedID is the ID that follows runapi.FollowWord in the user name, or empty. It names the
 	// run (of epx run) about which the client asks.
 	followedID string
 	// run is the run (of epx run) to which the client belongs, or nil.
@@ -140,15 +141,15 @@ func (p *parameters) setPin(name string) *message.Failure {
 	return nil
 }
 
-// runWord checks whether pair begins with runs.MemberWord or runs.FollowWord. It returns that
+// runWord checks whether pair begins with runapi.MemberWord or runapi.FollowWord. It returns that
 // prefix, and a pointer to the field that stores the ID after the prefix. The pointer is nil if
 // pair has neither prefix.
 func (p *parameters) runWord(pair string) (word string, id *string) {
 	switch {
-	case strings.HasPrefix(pair, runs.MemberWord):
-		return runs.MemberWord, &p.runID
-	case strings.HasPrefix(pair, runs.FollowWord):
-		return runs.FollowWord, &p.followedID
+	case strings.HasPrefix(pair, runapi.MemberWord):
+		return runapi.MemberWord, &p.runID
+	case strings.HasPrefix(pair, runapi.FollowWord):
+		return runapi.FollowWord, &p.followedID
 	}
 	return "", nil
 }

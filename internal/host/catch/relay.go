@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyenv"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
@@ -52,7 +52,7 @@ func (c *Catcher) relay(ctx context.Context, client *wire.Conn, caught connectio
 
 	if rejected, ok := errors.AsType[*through.RejectedError](err); ok && o.isHTTP {
 		fmt.Fprintf(client, "HTTP/1.1 %d %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", rejected.Status, rejected.Code)
-		if rejected.Code == failure.UpstreamRefused.Code {
+		if rejected.Code == gatewayapi.CodeUpstreamRefused {
 			err = fmt.Errorf("%w; if the proxy allows no tunnel to that port, pass --inspect", err)
 		}
 	} else if err != nil {

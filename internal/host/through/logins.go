@@ -9,40 +9,40 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 )
 
 // loginReply is how the gateway begins a response, and what that says about the client's login.
 type loginReply struct {
 	start string
-	event forwardproxy.Event
+	event clientevent.Event
 }
 
 // firstReplies count only at the start of a connection.
 var firstReplies = []loginReply{
-	{"HTTP/1.1 407 ", forwardproxy.SentNoCredentials},
-	{"HTTP/1.1 400 invalid_parameter\r", forwardproxy.SentWrongCredentials},
-	{"HTTP/1.1 200 ", forwardproxy.Authenticated},
+	{"HTTP/1.1 407 ", clientevent.SentNoCredentials},
+	{"HTTP/1.1 400 invalid_parameter\r", clientevent.SentWrongCredentials},
+	{"HTTP/1.1 200 ", clientevent.Authenticated},
 	// These are the replies of SOCKS5, which has only one code for every 503.
-	{"\x05\xff", forwardproxy.SentNoCredentials},
-	{"\x05\x02\x01\x01", forwardproxy.SentWrongCredentials},
-	{"\x05\x02\x01\x00\x05\x00", forwardproxy.Authenticated},
-	{"\x05\x02\x01\x00\x05\x01", forwardproxy.FoundUnavailable},
+	{"\x05\xff", clientevent.SentNoCredentials},
+	{"\x05\x02\x01\x01", clientevent.SentWrongCredentials},
+	{"\x05\x02\x01\x00\x05\x00", clientevent.Authenticated},
+	{"\x05\x02\x01\x00\x05\x01", clientevent.FoundUnavailable},
 }
 
 // rejections count at any time, because each plain request on a connection is admitted by itself.
 var rejections = []loginReply{
-	{"HTTP/1.1 403 invalid_credentials\r", forwardproxy.SentWrongCredentials},
-	{"HTTP/1.1 503 overloaded\r", forwardproxy.MetConnectionLimit},
-	{"HTTP/1.1 503 not_ready\r", forwardproxy.FoundUnavailable},
-	{"HTTP/1.1 431 http_request_error\r", forwardproxy.SentBadHead},
+	{"HTTP/1.1 403 invalid_credentials\r", clientevent.SentWrongCredentials},
+	{"HTTP/1.1 503 overloaded\r", clientevent.MetConnectionLimit},
+	{"HTTP/1.1 503 not_ready\r", clientevent.FoundUnavailable},
+	{"HTTP/1.1 431 http_request_error\r", clientevent.SentBadHead},
 }
 
 // LoginWatcher reports for each connection whether it has reached the gateway and been admitted. A
 // shared gateway cannot say whose client it has turned away, but the client's local port can.
 type LoginWatcher struct {
 	// Observe must be safe for concurrent use.
-	Observe func(forwardproxy.Event)
+	Observe func(clientevent.Event)
 
 	// dialing is held for reading during each dial.
 	dialing sync.RWMutex
@@ -56,7 +56,7 @@ func (w *LoginWatcher) Watch(dial DialFunc) DialFunc {
 
 		conn, err := dial(ctx)
 		if err != nil {
-			w.Observe(forwardproxy.FoundUnavailable)
+			w.Observe(clientevent.FoundUnavailable)
 			return nil, err
 		}
 		return &loginConn{Conn: conn, observe: w.Observe, opened: time.Now()}, nil
@@ -71,7 +71,7 @@ func (w *LoginWatcher) AwaitDials() {
 
 type loginConn struct {
 	net.Conn
-	observe func(forwardproxy.Event)
+	observe func(clientevent.Event)
 	opened  time.Time
 	// used says that the client has sent something.
 	used atomic.Bool
@@ -110,7 +110,7 @@ func (c *loginConn) Write(p []byte) (int, error) {
 func (c *loginConn) noteEnd() {
 	isSpare := !c.used.Load() && time.Since(c.opened) > time.Second
 	if !c.settled.Swap(true) && !isSpare {
-		c.observe(forwardproxy.FoundUnavailable)
+		c.observe(clientevent.FoundUnavailable)
 	}
 }
 

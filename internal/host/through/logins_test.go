@@ -7,14 +7,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // connectToWatchedPort sends a byte to a port that leads to dial.
-func connectToWatchedPort(t *testing.T, dial DialFunc) (net.Conn, *LoginWatcher, chan forwardproxy.Event) {
-	events := make(chan forwardproxy.Event, 10)
-	w := &LoginWatcher{Observe: func(e forwardproxy.Event) { events <- e }}
+func connectToWatchedPort(t *testing.T, dial DialFunc) (net.Conn, *LoginWatcher, chan clientevent.Event) {
+	events := make(chan clientevent.Event, 10)
+	w := &LoginWatcher{Observe: func(e clientevent.Event) { events <- e }}
 	port, err := OpenPort(t.Context(), w.Watch(dial), nil, OwnUser, func(error) {})
 	if err != nil {
 		t.Fatal(err)
@@ -30,18 +30,18 @@ func connectToWatchedPort(t *testing.T, dial DialFunc) (net.Conn, *LoginWatcher,
 }
 
 func TestLoginWatcher_ReportsWhatTheGatewayMakesOfAConnection(t *testing.T) {
-	const full, unavailable = forwardproxy.MetConnectionLimit, forwardproxy.FoundUnavailable
+	const full, unavailable = clientevent.MetConnectionLimit, clientevent.FoundUnavailable
 	for name, c := range map[string]struct {
 		responses []string
-		want      []forwardproxy.Event
+		want      []clientevent.Event
 	}{
-		"full":         {[]string{"HTTP/1.1 503 overloaded\r\n"}, []forwardproxy.Event{full}},
-		"not ready":    {[]string{"HTTP/1.1 503 not_ready\r\n"}, []forwardproxy.Event{unavailable}},
-		"no response":  {[]string{""}, []forwardproxy.Event{unavailable}},
+		"full":         {[]string{"HTTP/1.1 503 overloaded\r\n"}, []clientevent.Event{full}},
+		"not ready":    {[]string{"HTTP/1.1 503 not_ready\r\n"}, []clientevent.Event{unavailable}},
+		"no response":  {[]string{""}, []clientevent.Event{unavailable}},
 		"a site's 503": {[]string{"HTTP/1.1 503 Service Unavailable\r\n"}, nil},
 		"full at a second request": {
 			[]string{"HTTP/1.1 200 OK\r\n", "HTTP/1.1 503 overloaded\r\n"},
-			[]forwardproxy.Event{forwardproxy.Authenticated, full},
+			[]clientevent.Event{clientevent.Authenticated, full},
 		},
 	} {
 		gateway := servers.TCP(t, func(conn net.Conn) {
@@ -60,7 +60,7 @@ func TestLoginWatcher_ReportsWhatTheGatewayMakesOfAConnection(t *testing.T) {
 		}
 		_, _ = io.Copy(io.Discard, conn)
 
-		var got []forwardproxy.Event
+		var got []clientevent.Event
 		for len(events) > 0 {
 			got = append(got, <-events)
 		}
@@ -82,7 +82,7 @@ func TestLoginWatcher_ReportsAClientThatLeavesBeforeTheGatewayIsReached(t *testi
 	_ = conn.Close()
 
 	w.AwaitDials()
-	if len(events) != 1 || <-events != forwardproxy.FoundUnavailable {
+	if len(events) != 1 || <-events != clientevent.FoundUnavailable {
 		t.Error("the connection has not been reported")
 	}
 }

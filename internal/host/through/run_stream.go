@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -31,7 +31,7 @@ type Run struct {
 
 // Begin starts the run at the gateway. Errors: *RejectedError, and those of the connection.
 func (r Run) Begin(ctx context.Context) (*RunStream, error) {
-	conn, body, err := r.call(ctx, http.MethodGet, runs.StreamPath)
+	conn, body, err := r.call(ctx, http.MethodGet, runapi.StreamPath)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (r Run) Begin(ctx context.Context) (*RunStream, error) {
 	return &RunStream{conn: conn, lines: lines}, nil
 }
 
-// Tell sends runs.StopPath or runs.EndPath. Its errors are those of Begin.
+// Tell sends runapi.StopPath or runapi.EndPath. Its errors are those of Begin.
 func (r Run) Tell(ctx context.Context, path string) error {
 	conn, _, err := r.call(ctx, http.MethodPost, path)
 	if err != nil {
@@ -62,7 +62,7 @@ func (r Run) call(ctx context.Context, method, path string) (_ net.Conn, body io
 
 	_ = conn.SetDeadline(time.Now().Add(runCallTimeout))
 	request := method + " http://run.invalid" + path + " HTTP/1.1\r\nHost: run.invalid\r\nConnection: close\r\n" +
-		authorization(r.Credentials.Username+","+runs.FollowWord+r.ID, r.Credentials.Password.Reveal()) + "\r\n"
+		authorization(r.Credentials.Username+","+runapi.FollowWord+r.ID, r.Credentials.Password.Reveal()) + "\r\n"
 	if _, err := io.WriteString(conn, request); err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +84,7 @@ type RunStream struct {
 }
 
 // Next blocks until the next message has arrived.
-func (s *RunStream) Next() (m runs.Message, _ error) {
+func (s *RunStream) Next() (m runapi.Message, _ error) {
 	_ = s.conn.SetDeadline(time.Now().Add(runSilence))
 	if s.lines.Scan() {
 		err := json.Unmarshal(s.lines.Bytes(), &m)

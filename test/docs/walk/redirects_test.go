@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 )
 
 // catalogueSpider yields an item for the start page, and for each page that it links to.

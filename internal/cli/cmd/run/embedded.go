@@ -21,7 +21,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/catch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
@@ -71,7 +70,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	catch.AnnounceGateway()
 	w := newWatch()
-	run := runs.New(w.losses)
+	run := egressgateway.NewRunTracker(w.losses)
 	run.KeepsRejections = o.job != nil
 	if o.inputs.Limits.HasBudget() {
 		run.IsCrawled = w.losses.IsCrawled

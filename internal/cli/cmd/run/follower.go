@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -36,7 +35,7 @@ type follower struct {
 	seed  maphash.Seed
 
 	mu    sync.Mutex
-	state runs.State
+	state runapi.State
 	// hosts has the hashes of the hosts that the run has asked for.
 	hosts    map[uint64]struct{}
 	failures summary.Failures
@@ -93,7 +92,7 @@ func (f *follower) noteBreak(err error) {
 	f.state.Waiting = 0 // These requests may still get their pages, so they are no losses.
 }
 
-func (f *follower) apply(m *runs.Message) {
+func (f *follower) apply(m *runapi.Message) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -101,7 +100,7 @@ func (f *follower) apply(m *runs.Message) {
 		f.w.losses.Add(*o)
 		f.failures.Add(o)
 		f.addHostLocked(o.Host)
-		if o.Error == failure.InvalidCredentials.Code { // The request was inside an open tunnel.
+		if o.Error == gatewayapi.CodeInvalidCredentials { // The request was inside an open tunnel.
 			f.w.noteRejection()
 		}
 	}
@@ -113,7 +112,7 @@ func (f *follower) apply(m *runs.Message) {
 		return
 	}
 
-	for e := range forwardproxy.NumEvents {
+	for e := range clientevent.NumEvents {
 		f.w.monitor.Add(e, m.State.Events[e]-f.state.Events[e])
 	}
 	for _, host := range m.State.WaitingFor {
@@ -143,7 +142,7 @@ func (f *follower) relayStops(ctx context.Context) {
 		case !f.w.stopping():
 			told = false
 		case !told:
-			told = f.run.Tell(ctx, runs.StopPath) == nil
+			told = f.run.Tell(ctx, runapi.StopPath) == nil
 		}
 	}
 }
@@ -151,7 +150,7 @@ func (f *follower) relayStops(ctx context.Context) {
 // finish waits for the last message. It returns an error if the run lacks some of its requests.
 func (f *follower) finish(ctx context.Context) error {
 	defer time.AfterFunc(lastMessageWait, f.stream.Close).Stop()
-	if err := f.run.Tell(ctx, runs.EndPath); err != nil {
+	if err := f.run.Tell(ctx, runapi.EndPath); err != nil {
 		f.stream.Close()
 	}
 	<-f.ended
@@ -159,7 +158,7 @@ func (f *follower) finish(ctx context.Context) error {
 }
 
 // State implements scope.
-func (f *follower) State() runs.State {
+func (f *follower) State() runapi.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.state
@@ -185,7 +184,7 @@ func (f *follower) HasFinding(found *client.SiteFinding) bool {
 			return c.Host == found.Target && c.Title == found.Title && c.RuleText == found.RuleText
 		})
 	case conclusion.IsAboutPrincipal():
-		return slices.Contains(f.State().Findings, runs.FindingKey{Host: found.Target, Conclusion: conclusion})
+		return slices.Contains(f.State().Findings, runapi.FindingKey{Host: found.Target, Conclusion: conclusion})
 	}
 	return true
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitememory"
 )
 
@@ -110,7 +110,7 @@ func describeRecalled(sites []sitememory.Site) string {
 }
 
 // keepResponses saves the rejected responses, and names their files.
-func (r *jobRun) keepResponses(notes io.Writer, d *summary.Document, responses []runs.RejectedResponse) {
+func (r *jobRun) keepResponses(notes io.Writer, d *summary.Document, responses []runapi.RejectedResponse) {
 	if r == nil {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/catch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
@@ -123,7 +123,7 @@ func (l launch) supervise(s *supervisor.Supervisor, routes catch.Routes, ports p
 
 	start := child.AsChild(l.Streams)
 	if s != nil {
-		start = s.Starter(supervisor.Options{Routes: routes, Patience: runs.StoppingTime, Say: l.say, Stopping: l.watch.noteStop})
+		start = s.Starter(supervisor.Options{Routes: routes, Patience: runapi.StoppingTime, Say: l.say, Stopping: l.watch.noteStop})
 	}
 	err := child.Supervise(l.command, orders, start)
 	if l.logins != nil {

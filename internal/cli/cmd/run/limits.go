@@ -9,7 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 )
 
@@ -77,7 +77,7 @@ func (o *Options) enforceBudget(ctx context.Context, instance *embedded.Instance
 }
 
 // describeBudgetRefusals names each Budget that has refused requests, with the time of its refill.
-func describeBudgetRefusals(notes io.Writer, refusals []runs.BudgetRefusal) {
+func describeBudgetRefusals(notes io.Writer, refusals []runapi.BudgetRefusal) {
 	for _, r := range refusals {
 		fmt.Fprintf(notes, "epx: %s refused, because %s\n",
 			output.Counted(int(r.Requests), "request was", "requests were"), output.Printable(r.Reason, ""))

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
@@ -64,5 +64,5 @@ func isRevoked(ctx context.Context, run through.Run) bool {
 	ctx, cancel := context.WithTimeout(ctx, loginCheckTimeout)
 	defer cancel()
 	rejection, isRejected := errors.AsType[*through.RejectedError](through.Check(ctx, run.Dial, run.Credentials))
-	return isRejected && rejection.Code == failure.InvalidCredentials.Code
+	return isRejected && rejection.Code == gatewayapi.CodeInvalidCredentials
 }

@@ -4,19 +4,20 @@ import (
 	"context"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // scope is the part of a gateway's work that is for one run. It is safe for concurrent use.
 type scope interface {
-	State() runs.State
+	State() runapi.State
 	HasHost(host string) bool
 	HasFinding(*client.SiteFinding) bool
 }
 
 // wholeGateway is the scope of a run with a gateway of its own.
-type wholeGateway struct{ *runs.Run }
+type wholeGateway struct{ *egressgateway.RunTracker }
 
 // HasHost implements scope.
 func (wholeGateway) HasHost(string) bool { return true }

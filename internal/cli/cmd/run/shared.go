@@ -18,8 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -119,9 +119,9 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 	if w.revoked.Load() {
 		incomplete = errRevoked
 	}
-	if incomplete == nil && logins.accepted.Load() > state.Events[forwardproxy.Authenticated] {
+	if incomplete == nil && logins.accepted.Load() > state.Events[clientevent.Authenticated] {
 		incomplete = errors.New("the command has used a user name without the word " +
-			runs.MemberWord + "… that EGRESS_GATEWAY has")
+			runapi.MemberWord + "… that EGRESS_GATEWAY has")
 	}
 	var notes strings.Builder
 	w.summarizeProcesses(&notes, d)
@@ -151,7 +151,7 @@ func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*foll
 	f, err := follow(ctx, through.Run{Dial: dial, Credentials: credentials, ID: id}, w)
 	rejected, isRejected := errors.AsType[*through.RejectedError](err)
 	switch {
-	case isRejected && rejected.Code == runs.CodeSeveralGateways:
+	case isRejected && rejected.Code == runapi.CodeSeveralGateways:
 		return nil, errCluster
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", errNoReports, err)
@@ -166,14 +166,14 @@ type portLogins struct {
 	accepted atomic.Int64
 }
 
-func (p *portLogins) observe(e forwardproxy.Event) {
-	if e == forwardproxy.Authenticated {
+func (p *portLogins) observe(e clientevent.Event) {
+	if e == clientevent.Authenticated {
 		p.accepted.Add(1)
 		return
 	}
 
 	p.w.monitor.Observe(e)
-	if e == forwardproxy.SentWrongCredentials {
+	if e == clientevent.SentWrongCredentials {
 		p.w.noteRejection()
 	}
 }

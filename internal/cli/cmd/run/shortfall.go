@@ -6,7 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 )
 
 // shortfall returns "" if the crawl meets the limits of the flags.

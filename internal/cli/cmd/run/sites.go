@@ -12,9 +12,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -90,7 +90,7 @@ func describeAddress(p client.RefusedProxy) string {
 	return p.Address + " (exit " + p.ExitAddress + ")"
 }
 
-func describeVendorErrors(w io.Writer, seen runs.VendorErrors) {
+func describeVendorErrors(w io.Writer, seen runapi.VendorErrors) {
 	if seen.Count == 0 {
 		return
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -96,7 +96,7 @@ func (w *watch) stopping() bool {
 		return false
 	}
 	age := time.Since(*signaled)
-	return age > 2*child.RepeatWindow && age < runs.StoppingTime
+	return age > 2*child.RepeatWindow && age < runapi.StoppingTime
 }
 
 // start watches until stop is called, whatever becomes of ctx.
@@ -161,7 +161,7 @@ func (w *watch) giveUp(ctx context.Context) {
 }
 
 // stopCommand ends the command with SIGTERM, and kills it if it has not ended after
-// runs.StoppingTime. It calls sending before each signal, and returns early when ctx ends.
+// runapi.StoppingTime. It calls sending before each signal, and returns early when ctx ends.
 func (w *watch) stopCommand(ctx context.Context, sending func()) {
 	send := func(s os.Signal) {
 		sending()
@@ -173,14 +173,14 @@ func (w *watch) stopCommand(ctx context.Context, sending func()) {
 
 	// Many crawlers lose their output on a second signal.
 	signaled := w.signaled.Load()
-	isStopping := signaled != nil && time.Since(*signaled) < runs.StoppingTime
+	isStopping := signaled != nil && time.Since(*signaled) < runapi.StoppingTime
 	if !isStopping && w.signaled.CompareAndSwap(signaled, new(time.Now())) {
 		send(syscall.SIGTERM)
 	}
 
 	select {
 	case <-ctx.Done():
-	case <-time.After(runs.StoppingTime):
+	case <-time.After(runapi.StoppingTime):
 		send(os.Kill)
 	}
 }

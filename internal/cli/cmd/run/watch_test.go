@@ -10,7 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 )
 
 func TestStopCommand_SendsOneSIGTERMAndKillsACommandThatIgnoresIt(t *testing.T) {
@@ -24,7 +24,7 @@ func TestStopCommand_SendsOneSIGTERMAndKillsACommandThatIgnoresIt(t *testing.T) 
 		// --give-up-after takes the refusals of a spent budget for a hopeless crawl.
 		<-time.After(time.Minute)
 		go w.giveUp(t.Context())
-		if s := <-w.orders; s != os.Kill || time.Since(began) != runs.StoppingTime || w.gaveUp.Load() {
+		if s := <-w.orders; s != os.Kill || time.Since(began) != runapi.StoppingTime || w.gaveUp.Load() {
 			t.Errorf("the second signal is %v after %s, and gaveUp is %t", s, time.Since(began), w.gaveUp.Load())
 		}
 	})

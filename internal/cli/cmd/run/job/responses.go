@@ -7,7 +7,7 @@ import (
 	"regexp"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
@@ -18,7 +18,7 @@ var notInFileName = regexp.MustCompile(`[^A-Za-z0-9.]+`)
 
 // SaveResponses stores the bodies, and names their files in d. They end in .txt, so that opening one
 // runs no script of the site.
-func (j Job) SaveResponses(d *summary.Document, responses []runs.RejectedResponse) error {
+func (j Job) SaveResponses(d *summary.Document, responses []runapi.RejectedResponse) error {
 	dir := j.pathOf(d)
 	for i, r := range responses {
 		if err := os.MkdirAll(dir, 0o700); err != nil {

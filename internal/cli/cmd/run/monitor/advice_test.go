@@ -8,15 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 )
 
 // crawler describes a run of ten minutes.
 type crawler struct {
 	// requestsAt returns how many requests it sends in that second.
 	requestsAt                     func(second int) int
-	state                          runs.State
+	state                          runapi.State
 	proxies                        int
 	paced, quiet, signaled, caught bool
 }
@@ -30,7 +30,7 @@ func adviceFor(t *testing.T, c crawler) string {
 		stop := m.Start(t.Context(), Options{
 			Inspected: true, Quiet: c.quiet,
 			Say:            func(line string) { lines = append(lines, time.Since(began).String()+" "+line) },
-			State:          func() runs.State { return c.state },
+			State:          func() runapi.State { return c.state },
 			WorkingProxies: func(context.Context) int { return c.proxies },
 			IsPaced:        func(context.Context) bool { return c.paced },
 			IsCaught:       func() bool { return c.caught },
@@ -40,8 +40,8 @@ func adviceFor(t *testing.T, c crawler) string {
 
 		<-time.After(pollInterval / 2)
 		for second := range 600 {
-			m.Add(forwardproxy.BeganRequest, int64(c.requestsAt(second)))
-			m.Add(forwardproxy.GotPage, int64(c.requestsAt(second)))
+			m.Add(clientevent.BeganRequest, int64(c.requestsAt(second)))
+			m.Add(clientevent.GotPage, int64(c.requestsAt(second)))
 			<-time.After(time.Second)
 		}
 		stop()
@@ -63,7 +63,7 @@ func between(from, until, rate int) func(int) int {
 func TestMonitor_AdvisesOnTheCrawlersSettingsOnceAndEarly(t *testing.T) {
 	const direct = `20s the command has not used the gateway.*ProxyConfiguration.*`
 	slow, fast := between(3, 600, 1), between(0, 600, 20)
-	impatient := runs.State{LeftQueue: 8, LeftAfter: 10_200}
+	impatient := runapi.State{LeftQueue: 8, LeftAfter: 10_200}
 	for name, c := range map[string]struct {
 		crawler
 		want string
@@ -79,7 +79,7 @@ func TestMonitor_AdvisesOnTheCrawlersSettingsOnceAndEarly(t *testing.T) {
 		"a slow crawler with 2 exits": {crawler{requestsAt: slow, proxies: 2}, ""},
 		"a stated rate":               {crawler{requestsAt: slow, proxies: 20, paced: true}, ""},
 		"slow pages at the same time": {
-			crawler{requestsAt: slow, proxies: 20, state: runs.State{Waiting: 1, Receiving: 7}},
+			crawler{requestsAt: slow, proxies: 20, state: runapi.State{Waiting: 1, Receiving: 7}},
 			"",
 		},
 		"a fast crawler that rests":    {crawler{requestsAt: between(0, 5, 20), proxies: 20}, ""},
@@ -90,10 +90,10 @@ func TestMonitor_AdvisesOnTheCrawlersSettingsOnceAndEarly(t *testing.T) {
 		},
 		"a crawler that is stopped": {crawler{requestsAt: fast, state: impatient, signaled: true}, ""},
 		"a name without a dot": {
-			crawler{requestsAt: fast, state: runs.State{BareHost: "splash"}},
+			crawler{requestsAt: fast, state: runapi.State{BareHost: "splash"}},
 			`1s .* splash, .*NO_PROXY`,
 		},
-		"two cancelled requests": {crawler{requestsAt: fast, state: runs.State{LeftQueue: 2}}, ""},
+		"two cancelled requests": {crawler{requestsAt: fast, state: runapi.State{LeftQueue: 2}}, ""},
 	} {
 		if got := adviceFor(t, c.crawler); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
 			t.Errorf("%s: the lines are\n%s\nwant %s", name, got, c.want)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -30,7 +30,7 @@ func always(p losses.Progress, row client.ActivityRow) world {
 
 // follow returns what a quiet run of two hours prints, with the line "stop" where it ends its
 // command. One request is pending throughout, after the given events.
-func follow(t *testing.T, giveUpAfter time.Duration, w world, before ...forwardproxy.Event) string {
+func follow(t *testing.T, giveUpAfter time.Duration, w world, before ...clientevent.Event) string {
 	var lines []string
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -55,7 +55,7 @@ func follow(t *testing.T, giveUpAfter time.Duration, w world, before ...forwardp
 		for _, e := range before {
 			m.Observe(e)
 		}
-		m.Observe(forwardproxy.BeganRequest)
+		m.Observe(clientevent.BeganRequest)
 		<-time.After(2 * time.Hour)
 		stop()
 	})
@@ -139,13 +139,13 @@ func TestMonitor_CallsRefusalsABanOnceAndOnlyAfterAMinute(t *testing.T) {
 }
 
 func TestMonitor_SaysOnceHowLongAnOutageCanHoldTheCrawl(t *testing.T) {
-	onePage := []forwardproxy.Event{forwardproxy.BeganRequest, forwardproxy.GotPage}
+	onePage := []clientevent.Event{clientevent.BeganRequest, clientevent.GotPage}
 	failsAtOnce := shop("down", 0)
 	failsAtOnce.Waiting = nil
 
 	for name, c := range map[string]struct {
 		row         client.ActivityRow
-		before      []forwardproxy.Event
+		before      []clientevent.Event
 		giveUpAfter time.Duration
 		want        int
 	}{

@@ -3,7 +3,7 @@ package monitor
 import (
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 )
 
 // pollsToConfirm gives a client one to two seconds to send its credentials after a 407, or to use
@@ -54,39 +54,39 @@ func mistakesOf(o Options) mistakes {
 }
 
 func rejectsCA(c *counts) bool {
-	return c[forwardproxy.LeftAfterCertificate] > 0 && c[forwardproxy.AcceptedCertificate] == 0
+	return c[clientevent.LeftAfterCertificate] > 0 && c[clientevent.AcceptedCertificate] == 0
 }
 
 func lacksPassword(c *counts) bool {
-	return c[forwardproxy.SentNoCredentials] > 0 &&
-		c[forwardproxy.SentWrongCredentials]+c[forwardproxy.Authenticated] == 0
+	return c[clientevent.SentNoCredentials] > 0 &&
+		c[clientevent.SentWrongCredentials]+c[clientevent.Authenticated] == 0
 }
 
 func hasWrongPassword(c *counts) bool {
-	return c[forwardproxy.SentWrongCredentials] > 0 && c[forwardproxy.Authenticated] == 0
+	return c[clientevent.SentWrongCredentials] > 0 && c[clientevent.Authenticated] == 0
 }
 
 // unserved counts the connections that have not reached the gateway, or found it full or not ready.
 func (c *counts) unserved() int64 {
-	return c[forwardproxy.MetConnectionLimit] + c[forwardproxy.FoundUnavailable]
+	return c[clientevent.MetConnectionLimit] + c[clientevent.FoundUnavailable]
 }
 
 // failedLogins counts the failed logins if none has succeeded, and likewise the failed handshakes.
 // Otherwise they are harmless: many clients send their password only after a 407, and browsers open
 // connections that they never use.
 func (c *counts) failedLogins() (connections int64) {
-	if c[forwardproxy.Authenticated] == 0 {
-		connections += c[forwardproxy.SentNoCredentials] + c[forwardproxy.SentWrongCredentials]
+	if c[clientevent.Authenticated] == 0 {
+		connections += c[clientevent.SentNoCredentials] + c[clientevent.SentWrongCredentials]
 	}
 	if rejectsCA(c) {
-		connections += c[forwardproxy.LeftAfterCertificate]
+		connections += c[clientevent.LeftAfterCertificate]
 	}
 	return connections
 }
 
-func exceedsLimit(c *counts) bool { return c[forwardproxy.MetConnectionLimit] > 0 }
+func exceedsLimit(c *counts) bool { return c[clientevent.MetConnectionLimit] > 0 }
 
-func usesHTTPS(c *counts) bool { return c[forwardproxy.OpenedOpaqueTunnel] > 0 }
+func usesHTTPS(c *counts) bool { return c[clientevent.OpenedOpaqueTunnel] > 0 }
 
 // name gives the advice for each mistake once, when that has shown at so many polls.
 func (all mistakes) name(c *counts, polls int, say func(string)) {

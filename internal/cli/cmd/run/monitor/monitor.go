@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 )
 
 const pollInterval = time.Second
@@ -31,7 +31,7 @@ type Options struct {
 	// MissingCountries counts, by cause, the proxies that are unused for lack of a country. It can be nil.
 	MissingCountries func() map[string]int
 	WorkingProxies   func(context.Context) int
-	State            func() runs.State
+	State            func() runapi.State
 	// IsPaced reports whether the gateway limits the rate of the run's sites, or holds their
 	// requests back.
 	IsPaced func(context.Context) bool
@@ -51,7 +51,7 @@ type Options struct {
 
 // Monitor follows the clients of one run. Its zero value is ready for Observe.
 type Monitor struct {
-	events [forwardproxy.NumEvents]atomic.Int64
+	events [clientevent.NumEvents]atomic.Int64
 	// incomplete says that the gateway no longer reports events.
 	incomplete atomic.Bool
 	// revoked says that the gateway no longer accepts the run's own credentials.
@@ -73,17 +73,17 @@ type Monitor struct {
 }
 
 // counts says how often each event has happened.
-type counts [forwardproxy.NumEvents]int64
+type counts [clientevent.NumEvents]int64
 
 func (c *counts) pending() int64 {
-	return c[forwardproxy.BeganRequest] - c[forwardproxy.GotPage] - c[forwardproxy.GotError]
+	return c[clientevent.BeganRequest] - c[clientevent.GotPage] - c[clientevent.GotError]
 }
 
 // Observe counts an event. It is safe for concurrent use, and does not block.
-func (m *Monitor) Observe(e forwardproxy.Event) { m.events[e].Add(1) }
+func (m *Monitor) Observe(e clientevent.Event) { m.events[e].Add(1) }
 
 // Add is Observe for a number of events.
-func (m *Monitor) Add(e forwardproxy.Event, count int64) { m.events[e].Add(count) }
+func (m *Monitor) Add(e clientevent.Event, count int64) { m.events[e].Add(count) }
 
 // MarkIncomplete says that further events will be missing. The monitor then gives no more advice
 // and never gives up, because a crawl would seem to stand still, or never to have logged in. It is
@@ -156,10 +156,10 @@ type TurnedAway struct {
 // TurnedAway returns the counts so far.
 func (m *Monitor) TurnedAway() TurnedAway {
 	c := m.counts()
-	t := TurnedAway{Unserved: c.unserved(), BadHeads: c[forwardproxy.SentBadHead]}
+	t := TurnedAway{Unserved: c.unserved(), BadHeads: c[clientevent.SentBadHead]}
 	switch {
 	case m.revoked.Load():
-		t.AtLogin = c[forwardproxy.SentWrongCredentials]
+		t.AtLogin = c[clientevent.SentWrongCredentials]
 	case !m.incomplete.Load(): // Otherwise a later login or handshake may have succeeded.
 		t.AtLogin = c.failedLogins()
 	}
@@ -239,7 +239,7 @@ func (m *Monitor) reportStall(ctx context.Context, c *counts, news news, waited 
 			why = output.Counted(int(c.pending()), "request waits", "requests wait") +
 				" for a proxy or the site to respond"
 		}
-		if failed := c[forwardproxy.GotError] - m.stall.errors; failed > 0 {
+		if failed := c[clientevent.GotError] - m.stall.errors; failed > 0 {
 			why += "; meanwhile " + output.Counted(int(failed), "request has", "requests have") + " ended with an error"
 		}
 		if refusal := m.awaitedRefusal(); refusal != "" {

@@ -8,15 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 )
 
-func noRequests() runs.State { return runs.State{} }
+func noRequests() runapi.State { return runapi.State{} }
 
 // step is an event, and the simulated seconds that follow it.
 type step struct {
-	event   forwardproxy.Event
+	event   clientevent.Event
 	seconds int
 }
 
@@ -39,7 +39,7 @@ func linesOf(t *testing.T, o Options, steps []step) string {
 		}
 
 		var m Monitor
-		m.Observe(forwardproxy.Authenticated)
+		m.Observe(clientevent.Authenticated)
 		stop := m.Start(t.Context(), o)
 		<-time.After(pollInterval / 2)
 
@@ -76,7 +76,7 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 			})
 
 			<-time.After(pollInterval / 2)
-			m.Observe(forwardproxy.GotPage)
+			m.Observe(clientevent.GotPage)
 			<-time.After(time.Minute)
 			synctest.Wait()
 			if asked > pollsAfterTraffic {
@@ -84,7 +84,7 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 			}
 
 			for range 2 {
-				m.Observe(forwardproxy.GotPage)
+				m.Observe(clientevent.GotPage)
 				<-time.After(time.Minute)
 			}
 
@@ -99,8 +99,8 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 func TestMonitor_ConcludesNothingFromMissingEvents(t *testing.T) {
 	for name, seen := range map[string]counts{
 		"no event":          {},
-		"a 407":             {forwardproxy.SentNoCredentials: 1},
-		"a pending request": {forwardproxy.BeganRequest: 1},
+		"a 407":             {clientevent.SentNoCredentials: 1},
+		"a pending request": {clientevent.BeganRequest: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var m Monitor
@@ -110,7 +110,7 @@ func TestMonitor_ConcludesNothingFromMissingEvents(t *testing.T) {
 				Say:   func(line string) { t.Errorf("%s: the monitor has said %q", name, line) },
 			})
 
-			for e := range forwardproxy.NumEvents {
+			for e := range clientevent.NumEvents {
 				m.Add(e, seen[e])
 			}
 			m.MarkIncomplete()
@@ -125,7 +125,7 @@ func TestMonitor_ConcludesNothingFromMissingEvents(t *testing.T) {
 
 func TestMonitor(t *testing.T) {
 	const (
-		request, page, failure = forwardproxy.BeganRequest, forwardproxy.GotPage, forwardproxy.GotError
+		request, page, failure = clientevent.BeganRequest, clientevent.GotPage, clientevent.GotError
 		start                  = `2 of 4 proxies .* so far; 2 are still being checked\n3 of 4 proxies are healthy\n`
 	)
 	inspected, quiet := Options{Inspected: true}, Options{Inspected: true, Quiet: true}
@@ -157,22 +157,22 @@ func TestMonitor(t *testing.T) {
 		"quiet":                 {quiet, []step{{request, 170}, {page, 1}}, `end`},
 		"HTTPS": {
 			Options{Quiet: true},
-			[]step{{forwardproxy.OpenedOpaqueTunnel, 60}},
+			[]step{{clientevent.OpenedOpaqueTunnel, 60}},
 			`.*without --inspect.*\nend`,
 		},
-		"a Site with passthrough": {quiet, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `end`},
-		"no password":             {quiet, []step{{forwardproxy.SentNoCredentials, 2}}, `.*no proxy password.*\nend`},
+		"a Site with passthrough": {quiet, []step{{clientevent.OpenedOpaqueTunnel, 60}}, `end`},
+		"no password":             {quiet, []step{{clientevent.SentNoCredentials, 2}}, `.*no proxy password.*\nend`},
 		"a wrong password": {
-			quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.SentWrongCredentials, 2}},
+			quiet, []step{{clientevent.SentNoCredentials, 1}, {clientevent.SentWrongCredentials, 2}},
 			`.*user name or password.*\nend`,
 		},
 		"a password after a 407": {
-			quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.Authenticated, 60}}, `end`,
+			quiet, []step{{clientevent.SentNoCredentials, 1}, {clientevent.Authenticated, 60}}, `end`,
 		},
-		"too many connections": {quiet, []step{{forwardproxy.MetConnectionLimit, 2}}, `.*--max-connections\nend`},
-		"a rejected CA":        {quiet, []step{{forwardproxy.LeftAfterCertificate, 0}}, `end\n.*EGRESS_CA_FILE.*`},
+		"too many connections": {quiet, []step{{clientevent.MetConnectionLimit, 2}}, `.*--max-connections\nend`},
+		"a rejected CA":        {quiet, []step{{clientevent.LeftAfterCertificate, 0}}, `end\n.*EGRESS_CA_FILE.*`},
 		"an unused connection": {
-			quiet, []step{{forwardproxy.LeftAfterCertificate, 1}, {forwardproxy.AcceptedCertificate, 60}},
+			quiet, []step{{clientevent.LeftAfterCertificate, 1}, {clientevent.AcceptedCertificate, 60}},
 			`end`,
 		},
 	} {

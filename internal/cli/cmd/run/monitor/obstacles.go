@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -80,7 +80,7 @@ type outageAdvice struct{ given bool }
 // poll takes for how long requests have been pending since the last page. The gateway holds no crawl
 // that has had no page, and --give-up-after sets a limit of its own.
 func (a *outageAdvice) poll(ctx context.Context, c *counts, waited time.Duration, o *Options) {
-	if a.given || waited < outageNotice || c[forwardproxy.GotPage] == 0 || o.GiveUp.After > 0 {
+	if a.given || waited < outageNotice || c[clientevent.GotPage] == 0 || o.GiveUp.After > 0 {
 		return
 	}
 

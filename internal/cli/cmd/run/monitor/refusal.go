@@ -3,7 +3,7 @@ package monitor
 import (
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 )
 
@@ -20,7 +20,7 @@ func (m *Monitor) awaitedRefusal() string {
 	return describeRefusal(state.ProxyRefusal)
 }
 
-func describeRefusal(r runs.ProxyRefusal) string {
+func describeRefusal(r runapi.ProxyRefusal) string {
 	if r.Host == "" {
 		return ""
 	}

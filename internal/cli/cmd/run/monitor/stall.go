@@ -3,7 +3,7 @@ package monitor
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 )
 
 const (
@@ -44,9 +44,9 @@ type stall struct {
 // advance takes the counts of the next poll.
 func (s *stall) advance(c *counts) (_ news, waited time.Duration) {
 	s.sinceNotice += pollInterval
-	if c[forwardproxy.GotPage] > s.pages {
-		s.pages = c[forwardproxy.GotPage]
-		s.errors = c[forwardproxy.GotError]
+	if c[clientevent.GotPage] > s.pages {
+		s.pages = c[clientevent.GotPage]
+		s.errors = c[clientevent.GotError]
 		return s.end()
 	}
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 )
 
 // SilenceNotice is how long a command may run without using the gateway before the user is told.
@@ -48,8 +48,8 @@ func (u *unusedProxies) poll(ctx context.Context, c *counts, o *Options) {
 			u.settled = true
 			o.Say(SilenceHint)
 		}
-	case c[forwardproxy.BeganRequest] > 0:
-		u.watchPace(ctx, c[forwardproxy.BeganRequest], o)
+	case c[clientevent.BeganRequest] > 0:
+		u.watchPace(ctx, c[clientevent.BeganRequest], o)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/supervisor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

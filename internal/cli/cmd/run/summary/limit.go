@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 )
 
 var limitPattern = regexp.MustCompile(`^\d+((\.\d+)?%)?$`)

@@ -3,8 +3,8 @@ package pagewatch
 import (
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
 )
 
 // maxShares bounds the epx runs that are tracked for one group. It is more than a principal can

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/connections/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/failure"
 )
 
 var vendorBlame = map[proxyspec.Meaning]exits.Blame{

@@ -1,7 +1,7 @@
 // Package runs tracks the requests of one epx run through a gateway, and tells a Listener how each
 // request has ended. If the run has a gateway of its own, the Listener is the run's ledger of
 // losses. A shared gateway has a Registry, and streams the same information to epx run
-// (protocol.go). A request that belongs to no run costs nothing here.
+// (package runapi). A request that belongs to no run costs nothing here.
 package runs
 
 import (
@@ -9,10 +9,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 )
 
 // maxNamed bounds the lengths of State.WaitingFor, State.Findings and State.BudgetRefusals.
@@ -42,14 +43,14 @@ type Run struct {
 	shared *feed
 
 	mu    sync.Mutex
-	state State
+	state runapi.State
 	// waitingFor counts the waiting requests by host.
 	waitingFor map[string]int64
 	open       overlaps
 	// clients counts the tunnels and plain requests that have been admitted and have not ended.
 	clients  int
 	till     money.Till
-	rejected []RejectedResponse
+	rejected []runapi.RejectedResponse
 }
 
 // New returns a Run that reports the outcomes of its requests to l.
@@ -58,7 +59,7 @@ func New(l Listener) *Run {
 }
 
 // State returns the present state.
-func (r *Run) State() State {
+func (r *Run) State() runapi.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -100,7 +101,7 @@ func (r *Run) hasClients() bool {
 }
 
 // Observe counts an event on the connection of one of the run's clients.
-func (r *Run) Observe(e forwardproxy.Event) { r.update(func() { r.state.Events[e]++ }) }
+func (r *Run) Observe(e clientevent.Event) { r.update(func() { r.state.Events[e]++ }) }
 
 // Revoke notes that some responses that were counted as pages (see Request.RunOfPage) have turned
 // out to be a block page that no rule recognizes.

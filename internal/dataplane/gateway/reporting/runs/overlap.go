@@ -3,7 +3,7 @@ package runs
 import (
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 )
 
 // maxOvertakers bounds how many requests for the same URL an open request remembers as having

@@ -4,7 +4,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 )
 
 func TestRun_ForgetsAProxysRefusalOnceItsSiteResponds(t *testing.T) {
@@ -14,12 +15,12 @@ func TestRun_ForgetsAProxysRefusalOnceItsSiteResponds(t *testing.T) {
 	refused.RefusedByProxy(403)
 
 	r.Begin(get("/"), "other.test").Respond(relayed)
-	if got := r.State().ProxyRefusal; got != (ProxyRefusal{Host: "shop.test", Status: 403}) {
+	if got := r.State().ProxyRefusal; got != (runapi.ProxyRefusal{Host: "shop.test", Status: 403}) {
 		t.Errorf("after another site has responded, the refusal is %+v", got)
 	}
 
 	refused.Respond(relayed)
-	if got := r.State().ProxyRefusal; got != (ProxyRefusal{}) {
+	if got := r.State().ProxyRefusal; got != (runapi.ProxyRefusal{}) {
 		t.Errorf("after the site has responded, the refusal is %+v", got)
 	}
 }

@@ -38,7 +38,7 @@ func retryAfter(d time.Duration, code, text string) *message.Failure {
 // The responses to a client that is not admitted.
 var (
 	// InvalidCredentials has the status 403, because a 407 would make browsers hang.
-	InvalidCredentials = of(http.StatusForbidden, "invalid_credentials",
+	InvalidCredentials = of(http.StatusForbidden, gatewayapi.CodeInvalidCredentials,
 		"the user name or password is wrong; get them from /v1/access, because an API token is not a gateway password")
 	Overloaded         = retryLater("overloaded", "the gateway has reached --max-connections")
 	OutOfFiles         = retryLater("overloaded", "the gateway has run out of open files; raise its limit (ulimit -n)")
@@ -105,7 +105,7 @@ var (
 		"the upstream proxy could not be reached or closed the connection")
 	ViaFailed = of(http.StatusBadGateway, "upstream_failed",
 		"the --via proxy could not be reached or rejected the login")
-	UpstreamRefused = of(http.StatusBadGateway, "upstream_refused",
+	UpstreamRefused = of(http.StatusBadGateway, gatewayapi.CodeUpstreamRefused,
 		"the upstream proxy rejected its credentials or this destination, or it or the site asked for payment (402)")
 	UpstreamTimeout = of(http.StatusGatewayTimeout, "upstream_timeout", "the upstream proxy did not respond in time")
 	SiteUnreachable = of(http.StatusBadGateway, gatewayapi.CodeSiteUnreachable,

@@ -6,28 +6,12 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // maxRejectedResponses bounds those that a run keeps. Each has up to site.BodyLimit bytes.
 const maxRejectedResponses = 100
-
-// RejectedResponse is the first response of a host with one kind of rejection.
-type RejectedResponse struct {
-	Host string
-	// Kind is the name of its site.Sign.
-	Kind   string
-	Status int
-	// Body is the decoded start of the body.
-	Body []byte
-}
-
-// VendorErrors counts the tries to which a proxy has responded with an error of its own.
-type VendorErrors struct {
-	Count int64 `json:"count"`
-	// Status is that of the last such error that had one, or 0.
-	Status int `json:"status,omitzero"`
-}
 
 // FailedAtVendor counts a try in State.VendorErrors. r can be nil.
 func (r *Request) FailedAtVendor(status int) {
@@ -52,7 +36,7 @@ func (r *Request) Rejected(sign site.Sign, resp *message.Response) {
 		return
 	}
 
-	kept := RejectedResponse{Host: r.outcome.Host, Kind: sign.Name, Status: resp.Status}
+	kept := runapi.RejectedResponse{Host: r.outcome.Host, Kind: sign.Name, Status: resp.Status}
 	place := r.run.addRejected(kept)
 	if place < 0 {
 		return
@@ -62,11 +46,11 @@ func (r *Request) Rejected(sign site.Sign, resp *message.Response) {
 }
 
 // addRejected returns the index of kept, or -1 if it is not wanted.
-func (r *Run) addRejected(kept RejectedResponse) int {
+func (r *Run) addRejected(kept runapi.RejectedResponse) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	isAlike := func(other RejectedResponse) bool { return other.Host == kept.Host && other.Kind == kept.Kind }
+	isAlike := func(other runapi.RejectedResponse) bool { return other.Host == kept.Host && other.Kind == kept.Kind }
 	if len(r.rejected) == maxRejectedResponses || slices.ContainsFunc(r.rejected, isAlike) {
 		return -1
 	}
@@ -75,8 +59,8 @@ func (r *Run) addRejected(kept RejectedResponse) int {
 }
 
 // RejectedResponses returns those that have a body, in the order of their arrival.
-func (r *Run) RejectedResponses() []RejectedResponse {
+func (r *Run) RejectedResponses() []runapi.RejectedResponse {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(r.rejected), func(kept RejectedResponse) bool { return len(kept.Body) == 0 })
+	return slices.DeleteFunc(slices.Clone(r.rejected), func(kept runapi.RejectedResponse) bool { return len(kept.Body) == 0 })
 }

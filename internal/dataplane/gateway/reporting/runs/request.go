@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
 // phase says under which counter of State, if any, a request of an epx run currently counts.
@@ -69,7 +70,7 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 }
 
 // noteHost records a host that may belong in NO_PROXY, once a request for it has ended.
-func (s *State) noteHost(host string, e gatewayapi.Ending) {
+func noteHost(s *runapi.State, host string, e gatewayapi.Ending) {
 	isProhibited := e.Error == gatewayapi.CodeDestinationProhibited
 	switch {
 	case isProhibited && forwardproxy.IsMetadataService(host):
@@ -152,7 +153,7 @@ func (r *Request) Respond(e gatewayapi.Ending) {
 		r.enterLocked(receiving)
 	}
 	if r.run.state.ProxyRefusal.Host == r.outcome.Host {
-		r.run.state.ProxyRefusal = ProxyRefusal{}
+		r.run.state.ProxyRefusal = runapi.ProxyRefusal{}
 	}
 }
 
@@ -166,7 +167,7 @@ func (r *Request) Delivered(bytes int64) {
 // RefusedByProxy notes that a proxy has refused the tunnel for a try. r can be nil.
 func (r *Request) RefusedByProxy(status int) {
 	if r != nil {
-		r.run.update(func() { r.run.state.ProxyRefusal = ProxyRefusal{Host: r.outcome.Host, Status: status} })
+		r.run.update(func() { r.run.state.ProxyRefusal = runapi.ProxyRefusal{Host: r.outcome.Host, Status: status} })
 	}
 }
 
@@ -184,11 +185,11 @@ func (r *Request) RefusedByBudget(reason string) {
 	defer r.run.mu.Unlock()
 
 	all := &r.run.state.BudgetRefusals
-	switch i := slices.IndexFunc(*all, func(b BudgetRefusal) bool { return b.Reason == reason }); {
+	switch i := slices.IndexFunc(*all, func(b runapi.BudgetRefusal) bool { return b.Reason == reason }); {
 	case i >= 0:
 		(*all)[i].Requests++
 	case len(*all) < maxNamed:
-		*all = append(*all, BudgetRefusal{Reason: reason, Requests: 1})
+		*all = append(*all, runapi.BudgetRefusal{Reason: reason, Requests: 1})
 	}
 }
 
@@ -236,7 +237,7 @@ func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
 	run.mu.Lock()
 	defer run.mu.Unlock()
 
-	run.state.noteHost(r.outcome.Host, e)
+	noteHost(&run.state, r.outcome.Host, e)
 	addRequest(&run.state.Usage, e, r.isCached)
 	run.state.Usage.Results.Add(tries)
 	run.open.end(&r.outcome, &r.overlap)

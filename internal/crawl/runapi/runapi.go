@@ -1,20 +1,20 @@
-package runs
-
-import (
-	"time"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
-)
-
-// This file has the private protocol between epx run and a gateway that it shares with others. The
-// two can be of different releases, so a change that breaks the previous release's epx run needs an
-// upgrade step in the changelog.
+// Package runapi has what a gateway tells epx run about the requests of its command, and the private
+// protocol between epx run and a gateway that it shares with others. The two can be of different
+// releases, so a change that breaks the previous release's epx run needs an upgrade step in the
+// changelog.
 //
 // epx run chooses an ID, and sends plain proxy requests for the paths below with FollowWord and the
 // ID in its user name. The command's user name has MemberWord and the ID. An ID belongs to its
 // principal, so the same ID of another principal is another run.
+package runapi
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/clientevent"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
+)
 
 // These prefixes, followed by the ID of an epx run, are words in a proxy user name. FollowWord
 // marks the requests of epx run itself, and MemberWord marks those of its command.
@@ -79,7 +79,7 @@ type State struct {
 	MetadataService string `json:"metadataService,omitzero"`
 	// Events counts, by kind, the connection events of the clients whose proxy user name has the ID
 	// of this epx run.
-	Events [forwardproxy.NumEvents]int64 `json:"events"`
+	Events [clientevent.NumEvents]int64 `json:"events"`
 	// Usage has the requests, their results, bytes and cost, and the use of the cache.
 	Usage gatewayapi.Usage `json:"usage"`
 	// Findings names the conclusions that the gateway has reported about the principal of this epx
@@ -114,4 +114,21 @@ type BudgetRefusal struct {
 type FindingKey struct {
 	Host       string                `json:"host"`
 	Conclusion gatewayapi.Conclusion `json:"conclusion"`
+}
+
+// RejectedResponse is the first response of a host with one kind of rejection.
+type RejectedResponse struct {
+	Host string
+	// Kind is the name of its site.Sign.
+	Kind   string
+	Status int
+	// Body is the decoded start of the body.
+	Body []byte
+}
+
+// VendorErrors counts the tries to which a proxy has responded with an error of its own.
+type VendorErrors struct {
+	Count int64 `json:"count"`
+	// Status is that of the last such error that had one, or 0.
+	Status int `json:"status,omitzero"`
 }

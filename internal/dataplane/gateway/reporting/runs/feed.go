@@ -9,8 +9,9 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -37,7 +38,7 @@ type feed struct {
 	wake  timing.Signal
 
 	mu    sync.Mutex
-	queue []Message
+	queue []runapi.Message
 	// queued is the size in bytes of the messages in the queue.
 	queued int
 	// writing is the size in bytes of the messages that are being written.
@@ -54,13 +55,13 @@ type feed struct {
 
 // Add implements Listener.
 func (f *feed) Add(o losses.Outcome) {
-	f.push(Message{Outcome: &o}, messageSize+len(o.URL)+len(o.RedirectsTo)+len(o.Method)+len(o.Host)+len(o.Range))
+	f.push(runapi.Message{Outcome: &o}, messageSize+len(o.URL)+len(o.RedirectsTo)+len(o.Method)+len(o.Host)+len(o.Range))
 }
 
 // Revoke implements Listener.
-func (f *feed) Revoke(c losses.Copies) { f.push(Message{Revoked: &c}, messageSize) }
+func (f *feed) Revoke(c losses.Copies) { f.push(runapi.Message{Revoked: &c}, messageSize) }
 
-func (f *feed) push(m Message, size int) {
+func (f *feed) push(m runapi.Message, size int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -92,7 +93,7 @@ func (f *feed) update(change func()) {
 
 // take empties the queue and returns its messages. The messages of the previous call must have been
 // written by then.
-func (f *feed) take() (_ []Message, broken string) {
+func (f *feed) take() (_ []runapi.Message, broken string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	queue := f.queue
@@ -116,7 +117,7 @@ func (f *feed) wakeIfEnded() {
 func (f *feed) dismisses(arrived time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.stopped.IsZero() && f.clock.Since(f.stopped) < StoppingTime && f.clock.Since(arrived) >= stoppingWait
+	return !f.stopped.IsZero() && f.clock.Since(f.stopped) < runapi.StoppingTime && f.clock.Since(arrived) >= stoppingWait
 }
 
 // stream is the body of the response to StreamPath.
@@ -144,7 +145,7 @@ func (s *stream) Stream(sink message.Sink) error {
 		isComplete := s.isComplete()
 		state := s.run.State()
 		messages, broken := f.take()
-		messages = append(messages, Message{State: &state, Complete: isComplete && broken == "", Broken: broken})
+		messages = append(messages, runapi.Message{State: &state, Complete: isComplete && broken == "", Broken: broken})
 		if err := write(sink, messages); err != nil {
 			return err
 		}
@@ -175,7 +176,7 @@ func (s *stream) isComplete() bool {
 	return false
 }
 
-func write(sink message.Sink, messages []Message) error {
+func write(sink message.Sink, messages []runapi.Message) error {
 	var lines bytes.Buffer
 	encoder := json.NewEncoder(&lines)
 	encoder.SetEscapeHTML(false)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -21,7 +22,7 @@ const maxPerPrincipal = 64
 var (
 	severalGateways = &message.Failure{
 		Status: http.StatusConflict,
-		Code:   CodeSeveralGateways,
+		Code:   runapi.CodeSeveralGateways,
 		Text:   "the operator has several gateways, and each sees only some of a run's requests",
 	}
 	tooManyRuns = &message.Failure{
@@ -74,19 +75,19 @@ func (r *Registry) Find(principal, id string) *Run {
 // Serve responds to a request from epx run whose user name has FollowWord. Its results are like
 // those of a message.RoundTripper.
 func (r *Registry) Serve(ctx context.Context, principal, id, path string) (*message.Response, *message.Failure) {
-	if path == StreamPath {
+	if path == runapi.StreamPath {
 		return r.open(ctx, strings.Clone(principal), strings.Clone(id))
 	}
 
 	run := r.Find(principal, id)
-	if run == nil || path != StopPath && path != EndPath {
+	if run == nil || path != runapi.StopPath && path != runapi.EndPath {
 		return nil, noSuchRun
 	}
 
 	f := run.shared
 	f.update(func() {
 		f.stopped = r.clock.Now()
-		if path == EndPath && f.ended.IsZero() {
+		if path == runapi.EndPath && f.ended.IsZero() {
 			f.ended = f.stopped
 		}
 	})
@@ -165,10 +166,10 @@ func (r *Registry) Reported(report *gatewayapi.Report, composed time.Time, gatew
 	}
 }
 
-func findingsAbout(principal string, findings []gatewayapi.Finding) (keys []FindingKey) {
+func findingsAbout(principal string, findings []gatewayapi.Finding) (keys []runapi.FindingKey) {
 	for i := range findings {
 		if f := &findings[i]; f.Principal == principal && f.Conclusion.IsAboutPrincipal() && len(keys) < maxNamed {
-			keys = append(keys, FindingKey{Host: f.Host, Conclusion: f.Conclusion})
+			keys = append(keys, runapi.FindingKey{Host: f.Host, Conclusion: f.Conclusion})
 		}
 	}
 	return keys

@@ -13,8 +13,9 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/runapi"
 )
 
 var (
@@ -115,7 +116,7 @@ func (r *reader) Flush() error {
 }
 
 func startReader(t *testing.T, registry *Registry, principal, id string) *reader {
-	resp, failed := registry.Serve(t.Context(), principal, id, StreamPath)
+	resp, failed := registry.Serve(t.Context(), principal, id, runapi.StreamPath)
 	if failed != nil {
 		t.Fatal(failed.Text)
 	}
@@ -130,10 +131,10 @@ func startReader(t *testing.T, registry *Registry, principal, id string) *reader
 }
 
 // all returns the URLs in the stream, and its last message.
-func (r *reader) all(t *testing.T) (urls []string, last Message) {
+func (r *reader) all(t *testing.T) (urls []string, last runapi.Message) {
 	<-r.done
 	for line := range strings.Lines(string(r.Content)) {
-		last = Message{}
+		last = runapi.Message{}
 		if err := json.Unmarshal([]byte(line), &last); err != nil {
 			t.Fatal(errors.Join(err, errors.New(line)))
 		}
@@ -149,11 +150,11 @@ func TestRegistry_AnotherPrincipalCanNeitherReadNorEndARun(t *testing.T) {
 		registry := NewRegistry(clock.RealClock{})
 		ours := startReader(t, registry, "us", "id")
 		close(ours.resume)
-		if _, failed := registry.Serve(t.Context(), "them", "id", EndPath); failed != noSuchRun ||
+		if _, failed := registry.Serve(t.Context(), "them", "id", runapi.EndPath); failed != noSuchRun ||
 			registry.Find("them", "id") != nil {
 			t.Fatalf("another principal has found the run: %v", failed)
 		}
-		if _, failed := registry.Serve(t.Context(), "us", "id", StreamPath); failed != runExists {
+		if _, failed := registry.Serve(t.Context(), "us", "id", runapi.StreamPath); failed != runExists {
 			t.Fatalf("a second stream gets %v", failed)
 		}
 
@@ -165,7 +166,7 @@ func TestRegistry_AnotherPrincipalCanNeitherReadNorEndARun(t *testing.T) {
 
 		for principal, r := range map[string]*reader{"us": ours, "them": theirs} {
 			fetch(registry.Find(principal, "id"), get("/"+principal), banned)
-			registry.Serve(t.Context(), principal, "id", EndPath)
+			registry.Serve(t.Context(), principal, "id", runapi.EndPath)
 			urls, last := r.all(t)
 			if fmt.Sprint(urls) != "[http://shop.test/"+principal+"]" || !last.Complete ||
 				(len(last.State.Findings) > 0) != (principal == "them") {
@@ -204,10 +205,10 @@ func TestRegistry_ARunThatStopsReadingBreaksAndKeepsNothing(t *testing.T) {
 func TestRegistry_BoundsTheRunsOfEachPrincipal(t *testing.T) {
 	registry := NewRegistry(clock.RealClock{})
 	for i := range maxPerPrincipal {
-		registry.Serve(t.Context(), "greedy", strconv.Itoa(i), StreamPath)
+		registry.Serve(t.Context(), "greedy", strconv.Itoa(i), runapi.StreamPath)
 	}
-	_, greedy := registry.Serve(t.Context(), "greedy", "last", StreamPath)
-	if _, other := registry.Serve(t.Context(), "other", "first", StreamPath); greedy != tooManyRuns || other != nil {
+	_, greedy := registry.Serve(t.Context(), "greedy", "last", runapi.StreamPath)
+	if _, other := registry.Serve(t.Context(), "other", "first", runapi.StreamPath); greedy != tooManyRuns || other != nil {
 		t.Errorf("the responses are %v and %v", greedy, other)
 	}
 }
@@ -219,7 +220,7 @@ func TestRegistry_OneOfSeveralGatewaysBreaksAndRefusesRuns(t *testing.T) {
 		close(r.resume)
 		registry.Reported(&gatewayapi.Report{}, time.Now(), 2)
 		_, last := r.all(t)
-		if _, failed := registry.Serve(t.Context(), "us", "next", StreamPath); last.Broken == "" ||
+		if _, failed := registry.Serve(t.Context(), "us", "next", runapi.StreamPath); last.Broken == "" ||
 			failed != severalGateways {
 			t.Errorf("the last message is %+v, and the next run gets %v", last, failed)
 		}
@@ -230,21 +231,21 @@ func TestRegistry_AStoppingRunLeavesOnlyItsOwnQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := NewRegistry(clock.RealClock{})
 		join := func(id string) message.Client {
-			registry.Serve(t.Context(), "us", id, StreamPath)
+			registry.Serve(t.Context(), "us", id, runapi.StreamPath)
 			m := get("/")
 			registry.Find("us", id).Begin(m, "shop.test").Join(m, time.Now())
 			return m.Client
 		}
 		queued, sent, other := join("stops"), join("stops"), join("goes-on")
 		sent.Touch()
-		registry.Serve(t.Context(), "us", "stops", StopPath)
+		registry.Serve(t.Context(), "us", "stops", runapi.StopPath)
 		<-time.After(stoppingWait)
 		if !queued.Left() || sent.Left() || other.Left() {
 			t.Errorf("the queued, the sent and the other request have left: %t, %t, %t",
 				queued.Left(), sent.Left(), other.Left())
 		}
 
-		<-time.After(StoppingTime)
+		<-time.After(runapi.StoppingTime)
 		if queued.Left() {
 			t.Error("a command that has survived its signal still counts as stopping")
 		}
