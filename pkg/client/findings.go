@@ -10,8 +10,8 @@ type SiteFinding struct {
 	Namespace string `json:"namespace"`
 	// Target is one host of the site.
 	Target string `json:"target"`
-	// Conclusion is the diagnosis. The values down, failing and testing describe the site's current
-	// state. The values recovered, limits, bans, firewalls, forbids, dead_links, errs, no_control,
+	// Conclusion is the diagnosis. The values down, silent, failing and testing describe the site's
+	// current state. The values recovered, limits, bans, firewalls, forbids, dead_links, errs, no_control,
 	// rejects_client and clients_leave describe what happened in the last few minutes. The value never_served
 	// stands for all hosts that were given up in one principal's broad crawl, and Target is an example. The
 	// value unknown_page warns of a probable block that counts as a page, and rule_matches_all of a

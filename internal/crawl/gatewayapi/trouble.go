@@ -75,12 +75,15 @@ type Finding struct {
 // Conclusion is the behaviour of a site that a gateway has inferred.
 type Conclusion string
 
-// These are the conclusions that a gateway can draw about a site. Down, Failing and Testing describe the
-// site's present state, and the others describe behaviour that was seen in the last minutes.
+// These are the conclusions that a gateway can draw about a site. Down, Silent, Failing and Testing
+// describe the site's present state, and the others describe behaviour that was seen in the last minutes.
 const (
 	// Down means that every exit that was tried since the last normal response has failed or cannot
 	// connect.
 	Down Conclusion = "down"
+	// Silent means that Host has accepted the principal's requests for several URLs, and has responded to
+	// none of its requests since. It has no Sign.
+	Silent Conclusion = "silent"
 	// Failing means that some exits keep failing or cannot connect, while others work.
 	Failing Conclusion = "failing"
 	// Testing means that the site refuses some exits, and that it is not clear yet whether the
@@ -149,7 +152,7 @@ func (c Conclusion) AdvisesSession() bool { return c == NeedsSession || c == Spl
 // holds for all principals that crawl the site.
 func (c Conclusion) IsAboutPrincipal() bool {
 	return c.IsWarning() || c.AdvisesSession() || c == NeverServed ||
-		c == ClientsLeave || c == RejectsCA || c == SharedLimit
+		c == Silent || c == ClientsLeave || c == RejectsCA || c == SharedLimit
 }
 
 // CookieDigest is a keyed hash of a cookie. By exchanging such hashes, gateways notice that the

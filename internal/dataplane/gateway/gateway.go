@@ -118,6 +118,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/silence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/affinity"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/cache"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/filter"
@@ -298,6 +299,7 @@ func New(o Options) *Gateway {
 	runner := &tries.Runner{
 		Sender:   g.sender,
 		Controls: g.controls,
+		Silence:  &silence.Table{},
 		Bodies:   responsebody.NewStore(g.memory.Optional, o.Clock, o.Log),
 		Clock:    o.Clock,
 		Log:      o.Log,
@@ -336,7 +338,7 @@ func New(o Options) *Gateway {
 		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages,
 		affinity: affinities, history: g.history,
 		sender: g.sender, usage: g.usage, budgets: g.budgets, runs: g.runs,
-		distrust: &g.distrust, due: reportDue, requests: o.ReportRequests, clock: o.Clock,
+		distrust: &g.distrust, silence: runner.Silence, due: reportDue, requests: o.ReportRequests, clock: o.Clock,
 	}
 	return g
 }

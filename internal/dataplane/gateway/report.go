@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/distrust"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/silence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/affinity"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/pagewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -41,6 +42,7 @@ type reporter struct {
 	budgets  *accounting.Budgets
 	runs     *runs.Registry
 	distrust *distrust.Table
+	silence  *silence.Table
 	// due is signalled to send a report at once, without waiting for the next interval.
 	due timing.Signal
 	// requests is Options.ReportRequests.
@@ -129,6 +131,7 @@ func (r *reporter) compose(kind exits.ReportKind, now time.Time) *gatewayapi.Rep
 		r.pages.AddFindings(report)
 		r.affinity.Report(report)
 		r.distrust.AddFindings(report, now)
+		r.silence.AddFindings(report, now)
 	}
 	report.Spending = r.budgets.Spending(kind == exits.Prompt, now)
 	return report

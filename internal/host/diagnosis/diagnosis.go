@@ -86,7 +86,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Effects:      join(inFull(effects...), d.waits(), refusesHandshake.about(d)),
 		Evidence:     Evidence(row),
 		Conclusions:  describer{row: row}.conclusionNames(),
-		Stalled:      d.standsStill() || d.longestWait() >= longWait,
+		Stalled:      d.standsStill() || d.longestWait() >= longWait || d.shows(standstill),
 		RefusesExits: d.shows(exitsFail),
 		Warnings:     Warnings(row.Findings),
 		Slowdown:     d.slowdown(),

@@ -25,7 +25,7 @@ func (d describer) alert(s *Site) (gravest Alert) {
 	}
 
 	if s.Stalled && gravest.Gravity < Critical {
-		return Alert{Critical, "the stalled crawl of " + s.Name() + ", which has resumed or has no more requests"}
+		return Alert{Critical, strings.ReplaceAll(stalledSubject, "{host}", s.Name())}
 	}
 	return gravest
 }

@@ -84,6 +84,8 @@ const (
 	slowsCrawl
 	// outage says that requests wait for the site to come back.
 	outage
+	// standstill says that requests wait at the site itself, and so neither end nor are queued.
+	standstill
 	// mayBeLimit says that the cause is a rate limit if the gateway has learned a rate. A crawl that
 	// starts from a remembered rate has too few blocks to show the limit again.
 	mayBeLimit
@@ -103,6 +105,13 @@ var meanings = []meaning{
 		action: runAgain, cause: 3, hides: groupsAsCause | guessedBan, signs: outage | slowsCrawl,
 	},
 	{
+		conclusion: gatewayapi.Silent,
+		words: sayWithAside(
+			always("has not responded to requests for several URLs for {span}"),
+			always(", unless the proxies hold them back")),
+		action: checkProxies, gravity: Critical, subject: stalledSubject, cause: 4, signs: standstill,
+	},
+	{
 		conclusion: gatewayapi.RejectsClient,
 		words:      rejectsClient,
 		cause:      2, hides: groupsAsCause | guessedBan, blocks: ban,
@@ -112,32 +121,32 @@ var meanings = []meaning{
 		words: sayWithAside(
 			wording{"firewalls banned addresses{sign}", "may firewall banned addresses{sign}"},
 			wording{hedged: ", unless the site or the proxies are slow or failing"}),
-		action: replaceAddresses, cause: 6, hides: banFrequency, signs: exitsFail,
+		action: replaceAddresses, cause: 7, hides: banFrequency, signs: exitsFail,
 	},
 	{
 		conclusion: gatewayapi.Bans,
 		words: sayWithAside(
 			wording{"{bans}{sign}", "probably {bans}{sign}"},
 			wording{hedged: ", unless that is the penalty of its limit"}),
-		action: replaceAddresses, cause: 7, hides: banFrequency, blocks: ban, signs: exitsFail,
+		action: replaceAddresses, cause: 8, hides: banFrequency, blocks: ban, signs: exitsFail,
 	},
 	{
 		conclusion: gatewayapi.Limits,
 		words:      limits,
 		// A limit comes before bans, because the summary lists the blocked addresses anyway.
-		cause: 5, blocks: rateLimit, signs: slowsCrawl,
+		cause: 6, blocks: rateLimit, signs: slowsCrawl,
 	},
 	{
 		conclusion: gatewayapi.Failing,
 		words: sayWithAside(
 			always("has kept failing through {exits} for {span}{sign}"),
 			wording{", which the gateway pauses", ", which the gateway pauses, but the proxies may be the cause"}),
-		action: "test the proxies against it with epx check", cause: 11, signs: exitsFail | slowsCrawl,
+		action: checkProxies, cause: 12, signs: exitsFail | slowsCrawl,
 	},
 	{
 		conclusion: gatewayapi.Testing,
 		words:      undecidedBlocks,
-		action:     useOtherAddresses, cause: 10, blocks: undecided, signs: exitsFail | slowsCrawl,
+		action:     useOtherAddresses, cause: 11, blocks: undecided, signs: exitsFail | slowsCrawl,
 	},
 	{
 		conclusion: gatewayapi.Recovered,
@@ -145,12 +154,12 @@ var meanings = []meaning{
 			"came back {span} ago, after rejecting every exit{sign}",
 			"probably came back {span} ago, after rejecting the exits that were tried{sign}",
 		}),
-		action: fetchAgain, cause: 13, ends: gatewayapi.Down,
+		action: fetchAgain, cause: 14, ends: gatewayapi.Down,
 	},
 	{
 		conclusion: gatewayapi.DeadLinks,
 		words:      say(always("has refused signed links{sign} that may have expired")),
-		action:     renewLinks, cause: 8,
+		action:     renewLinks, cause: 9,
 	},
 	{
 		conclusion: gatewayapi.Forbids,
@@ -158,23 +167,23 @@ var meanings = []meaning{
 			"forbids some URLs{sign} through exits that work",
 			"probably forbids some URLs{sign} through exits that work",
 		}),
-		action: leaveOut, cause: 12, hides: guessedHandshake, blocks: forbiddenURLs,
+		action: leaveOut, cause: 13, hides: guessedHandshake, blocks: forbiddenURLs,
 	},
 	{
 		conclusion: gatewayapi.Errs,
 		words:      say(wording{"fails for some URLs or at random{sign}", "has had failed tries{sign} whose cause is not known"}),
-		action:     fetchAgain, cause: 14, signs: mayBeLimit,
+		action:     fetchAgain, cause: 15, signs: mayBeLimit,
 	},
 	{
 		conclusion: gatewayapi.ClientsLeave,
 		words:      clientsLeave,
-		gravity:    Serious, subject: "the clients that timed out in the queue for {host}", cause: 4,
+		gravity:    Serious, subject: "the clients that timed out in the queue for {host}", cause: 5,
 	},
 	{
 		conclusion: gatewayapi.NoControl,
 		words: say(always("has refused requests{sign}, and the gateway has no page with which to find out why, " +
 			"so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)")),
-		cause: 9,
+		cause: 10,
 	},
 	{
 		conclusion: gatewayapi.RejectsCA,
@@ -218,11 +227,13 @@ const (
 	leaveOut          = "leave those URLs out of the crawl"
 	renewLinks        = "get new links for the lost URLs"
 	runAgain          = "run the crawl again once it is back"
+	checkProxies      = "test the proxies against it with epx check"
 
 	trustCA    = "start it with epx run --inspect, or make it trust the certificate that epx ca prints"
 	useSession = "which fails if the site ties cookies to an address, so use --session (or session=ID in the user name)"
 
 	warningSubject = "the warning about the pages of {host}"
+	stalledSubject = "the stalled crawl of {host}, which has resumed or has no more requests"
 )
 
 // rowOf returns -1 for a conclusion of a later release.

@@ -64,3 +64,11 @@ func (all silentTries) end(t *Try, control *ControlResult) {
 	}
 	delete(all, key)
 }
+
+// MayStaySilent reports whether a long wait for the response to t is no news. A vendor with a price per
+// request can work on a page for minutes, and many hosts of a broad crawl never respond.
+func (t *Try) MayStaySilent() bool {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	return t.activity.Responded() || t.exit.Proxy.PerRequest || t.request().crawled.IsSmall(t.m.o.Clock.Now())
+}

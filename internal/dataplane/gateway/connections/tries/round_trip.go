@@ -103,6 +103,7 @@ func (t *RoundTrip) run(ctx context.Context) {
 	}
 
 	now := t.race.responded(t)
+	o.Silence.Responded(t.site(), now)
 	t.Status = t.Response.Status
 	t.summarize(now)
 	if t.Summary.Outcome != site.Normal || t.Response.Tunnel != nil {

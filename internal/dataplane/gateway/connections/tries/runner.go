@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/requestlog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/silence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -27,6 +28,7 @@ type Runner struct {
 	Sender   *send.Sender
 	Controls *control.Sender
 	Bodies   *responsebody.Store
+	Silence  *silence.Table
 	Clock    clock.WithDelayedExecution
 	Log      logr.Logger
 
@@ -49,6 +51,8 @@ type Plan struct {
 
 	// Inspected says that the gateway classifies the response, for example as a page or a block.
 	Inspected bool
+	// ExpectsResponse says that the request is inspected, and is not meant to stay open as a long poll is.
+	ExpectsResponse bool
 	// CheckAfter is the shortest time without a response after which a control request checks the
 	// try's exit. It is 0 if the exit is never checked for that reason.
 	CheckAfter time.Duration

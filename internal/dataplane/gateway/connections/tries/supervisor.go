@@ -57,7 +57,9 @@ func (s *supervisor) review(ctx context.Context) bool {
 	}
 
 	now := s.o.Clock.Now()
-	next := advise(s.situationLocked(live, now))
+	current := s.situationLocked(live, now)
+	s.noteSilence(live[0], current.Overdue, now)
+	next := advise(current)
 	awaitsExit := s.running[len(s.running)-1].Exit == nil
 	switch newest := live[len(live)-1]; {
 	case next.action == release:

@@ -28,6 +28,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/exitstest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/limits/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/requestlog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/reporting/silence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/stages/retry"
 )
@@ -232,7 +233,7 @@ func newStage(t testing.TB, fleet *exitstest.Fleet, replies []reply) *retry.Stag
 	return retry.New(retry.Options{
 		Exits: fleet.Manager, Controls: controls, Usage: fleet.Usage, Bodies: requestbody.NewStore(room, dialTimeout),
 		Tries: &tries.Runner{
-			Sender: sender, Controls: controls,
+			Sender: sender, Controls: controls, Silence: &silence.Table{},
 			Bodies: responsebody.NewStore(room, now, logr.Discard()), Clock: now,
 		},
 		DialTimeout: dialTimeout, CheckAfter: dialTimeout * 2 / 3, Clock: now,

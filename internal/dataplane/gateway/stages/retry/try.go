@@ -116,6 +116,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	}
 
 	p.Races = true
+	p.ExpectsResponse = p.Inspected && r.req.Overlap() != ownership.Never
 	p.Holds = r.req.Continues == nil
 	if p.Inspected && p.Repeatable {
 		r.planSecondTries(&p)
