@@ -99,9 +99,8 @@ func serveReport(t *testing.T, r gatewayapi.Report, changes ...func(*server.Opti
 	t.Helper()
 	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
-	const gatewayToken = "the-token-of-the-gateways"
 	serveAPI(t, clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)), func(o *server.Options) {
-		o.Gateway.Token = gatewayToken
+		o.Gateway.Token = reportingToken
 		for _, change := range changes {
 			change(o)
 		}
@@ -115,11 +114,18 @@ func serveReport(t *testing.T, r gatewayapi.Report, changes ...func(*server.Opti
 			o.Fleet.SetVerdict(key, fleet.Verdict{Subject: o.Fleet.Get(key).Subject(), Health: fleet.Healthy})
 		}
 	})
+	sendReport(t, r)
+}
 
+const reportingToken = "the-token-of-the-gateways"
+
+// sendReport sends a further report of the gateway to the API of serveReport.
+func sendReport(t *testing.T, r gatewayapi.Report) {
+	t.Helper()
 	report, _ := json.Marshal(r)
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
 		os.Getenv("EGRESS_API")+gatewayapi.ReportPath+gatewayapi.Query("g"), bytes.NewReader(report))
-	req.Header.Set("Authorization", "Bearer "+gatewayToken)
+	req.Header.Set("Authorization", "Bearer "+reportingToken)
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
 		t.Fatal(err)

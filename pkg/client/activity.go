@@ -110,6 +110,9 @@ type ActivityRow struct {
 	// LastPageAt is when a site last served an inspected request. The operator remembers that for
 	// up to a day, and not across restarts.
 	LastPageAt time.Time `json:"lastPageAt,omitzero"`
+	// LastPages is the group that has got the page of LastPageAt, or nil. Its Requests count the pages
+	// that it has got in a row.
+	LastPages *GroupActivity `json:"lastPages,omitempty"`
 	// NeverServed reports that the site is among the hosts that a never_served finding stands for.
 	NeverServed bool `json:"neverServed,omitempty"`
 	// OthersServe reports that the site serves no pages now, while each principal that asks for it

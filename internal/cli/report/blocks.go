@@ -88,6 +88,14 @@ func (b blocking) withoutWrongRules(findings []client.SiteFinding) blocking {
 	return b
 }
 
+// withoutBypassed leaves out the blocks that cost no pages, which the lines about the sites name.
+func (b blocking) withoutBypassed(sites TroubledSites) blocking {
+	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool {
+		return !g.ByVendor && sites.bypassesBlocks(g.Target)
+	})
+	return b
+}
+
 // blockingProblems describes the first few sites and groups of b.
 func blockingProblems(in *factory.Installation, b blocking) (problems []attention.Item) {
 	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool {

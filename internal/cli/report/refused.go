@@ -26,12 +26,21 @@ type fixedExits struct {
 	// groupOf is keyed by namespace/name.
 	groupOf map[string]exitGroup
 	sizes   map[exitGroup]int
+	// available counts the proxies of each namespace, including those that rotate.
+	available map[string]int
 }
 
-func newFixedExits() fixedExits { return fixedExits{map[string]exitGroup{}, map[exitGroup]int{}} }
+func newFixedExits() fixedExits {
+	return fixedExits{map[string]exitGroup{}, map[exitGroup]int{}, map[string]int{}}
+}
 
 func (e fixedExits) add(p client.Proxy) {
-	if Available(p) && p.Rotating == nil {
+	if !Available(p) {
+		return
+	}
+
+	e.available[p.Namespace]++
+	if p.Rotating == nil {
 		group := exitGroup{p.Namespace, p.Group}
 		e.groupOf[p.Namespace+"/"+p.Name] = group
 		e.sizes[group]++
@@ -46,6 +55,11 @@ func (e fixedExits) problems(
 	for _, host := range slices.Sorted(maps.Keys(refused)) {
 		group, count := e.worstGroup(refused[host])
 		if count == 0 || slices.ContainsFunc(known, func(i attention.Item) bool { return i.Host() == host }) {
+			continue
+		}
+
+		// The crawl has moved on to other proxies. If those get no pages either, it stands still, which is an item.
+		if count == e.sizes[group] && e.available[group.namespace] > refused[host].Len() {
 			continue
 		}
 

@@ -133,6 +133,10 @@ func (sites TroubledSites) has(host string) bool {
 	return slices.ContainsFunc(sites, func(s diagnosis.Site) bool { return s.Host == host })
 }
 
+func (sites TroubledSites) bypassesBlocks(host string) bool {
+	return slices.ContainsFunc(sites, func(s diagnosis.Site) bool { return s.Host == host && s.BypassesBlocks })
+}
+
 // readSiteStatus returns lists that are not nil, so that they are [] in JSON.
 func readSiteStatus(ctx context.Context, c *client.Client, namespace string) (client.SiteStatus, error) {
 	s, err := c.SiteStatus(ctx)

@@ -4,7 +4,10 @@ package report
 
 import (
 	"context"
+	"maps"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
@@ -178,13 +181,14 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		return nil, err
 	}
 
-	s.add(blockingProblems(in, s.withoutWrongRules(s.Findings))...)
+	s.add(blockingProblems(in, s.withoutWrongRules(s.Findings).withoutBypassed(s.Sites))...)
 	s.add(s.Sites.Problems()...)
 	refused := bannedProxies(recent, cooldowns)
 	if err := exits.addAvoided(ctx, c.Client, s.Sites, refused); err != nil {
 		return nil, err
 	}
 
+	maps.DeleteFunc(refused, func(host string, _ sets.Set[string]) bool { return s.Sites.bypassesBlocks(host) })
 	s.add(exits.problems(in, refused, s.Items)...)
 	s.installation = c.Advice()
 	if s.PacedSites, err = pacedSites(ctx, in, c, recent); err != nil {

@@ -129,6 +129,9 @@ func (h *siteStates) describe(rows []*client.ActivityRow, index *site.Index, coo
 		pages := h.pages(row.Key)
 		row.LastPageAt = pages.Last.UTC()
 		row.PagesPerBan = pages.PerBan
+		if group := pages.Through.Group; group != "" && group != gatewayapi.Other {
+			row.LastPages = new(groupViewOf(pages.Through))
+		}
 
 		// A finding, such as that a site is down, holds for all hosts of its Site. This row's host
 		// may serve pages while the host that the finding names does not, so the time of this

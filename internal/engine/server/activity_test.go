@@ -86,6 +86,7 @@ func TestActivity_SumsUpWhatGatewaysReport(t *testing.T) {
 		Key: "shop.example", Requests: 45, Failures: 5, PerSecond: 3.8,
 		BytesDown: 7, CostPerHour: "4.35", ExitsInCooldown: 1,
 		BannedGroups: []string{"ns/pool/own"}, LastPageAt: f.clock.Now().Add(-9500 * time.Millisecond),
+		LastPages: &client.GroupActivity{Group: "ns/proxy/acme", Tier: 1, Rotating: true, Requests: 10},
 		Inspected: &client.InspectedActivity{
 			OK: 38, Banned: 2, Tries: 60, BannedShare: 0.2667, RateLimitedShare: 0.1,
 			TriesPerRequest: 1.5, LatencyMillis: 100, Rule: "rules[0]",

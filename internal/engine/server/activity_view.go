@@ -29,12 +29,7 @@ func activityViewOf(row *usage.ActivityRow, window time.Duration) *client.Activi
 	}
 
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {
-		view.Groups = append(view.Groups, client.GroupActivity{
-			Group:    use.Group,
-			Tier:     int(use.Tier),
-			Rotating: use.Rotating,
-			Requests: use.Requests,
-		})
+		view.Groups = append(view.Groups, groupViewOf(*use))
 	}
 
 	for _, rejection := range row.Rejections {
@@ -90,4 +85,8 @@ func ratio(part, whole float64) float64 {
 		return 0
 	}
 	return math.Round(part/whole*1e4) / 1e4
+}
+
+func groupViewOf(use usage.GroupUse) client.GroupActivity {
+	return client.GroupActivity{Group: use.Group, Tier: int(use.Tier), Rotating: use.Rotating, Requests: use.Requests}
 }

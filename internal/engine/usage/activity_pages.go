@@ -38,6 +38,8 @@ type SitePages struct {
 	// Last is when a gateway last reported a successfully fetched page of the site. It is zero if
 	// no such page is remembered.
 	Last time.Time
+	// Through is the group that has got the last page. Its Requests count the pages that it has got in a row.
+	Through GroupUse
 	// PerBan is the median number of pages that a recently banned exit had delivered before its
 	// ban. It is 0 if there are no such exits.
 	PerBan int64
@@ -49,6 +51,7 @@ type pageKey struct{ principal, host, proxy string }
 
 type siteRecord struct {
 	lastPage time.Time
+	through  GroupUse
 	// banned holds the records of the site's banned exits, with the oldest ban first.
 	banned []*exitRecord
 }
@@ -124,6 +127,11 @@ func (t pageTable) add(principal string, c *cell, now time.Time) {
 
 	if c.Results.OK > 0 {
 		site.lastPage = now
+		if site.through.Group != c.group {
+			site.through = GroupUse{Group: c.group}
+		}
+		site.through.Tier, site.through.Rotating = c.tier, c.rotating
+		site.through.Requests = plus(site.through.Requests, c.Results.OK)
 	}
 	if c.rotating || c.proxy == NoProxy { // a rotating proxy's pages come from many exits
 		return
@@ -175,9 +183,10 @@ func (a *Activity) Pages(principal, host string) SitePages {
 		}
 	}
 
-	if len(counts) == 0 {
-		return SitePages{Last: site.lastPage}
+	pages := SitePages{Last: site.lastPage, Through: site.through}
+	if len(counts) > 0 {
+		slices.Sort(counts)
+		pages.PerBan = counts[len(counts)/2]
 	}
-	slices.Sort(counts)
-	return SitePages{Last: site.lastPage, PerBan: counts[len(counts)/2]}
+	return pages
 }

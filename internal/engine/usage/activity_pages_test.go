@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
@@ -103,7 +104,8 @@ func TestPages_AreRememberedForTheirPrincipalWithinBounds(t *testing.T) {
 		a.Add(shopTraffic(fmt.Sprint(i%100), 0, 1))
 	}
 
-	for principal, want := range map[string]SitePages{"a": {Last: start}, "": {Last: start}, "b": {}} {
+	served := SitePages{Last: start, Through: GroupUse{Group: gatewayapi.Other, Rotating: true, Requests: 20}}
+	for principal, want := range map[string]SitePages{"a": served, "": served, "b": {}} {
 		if got := a.Pages(principal, "shop.example"); got != want {
 			t.Errorf("%q: got %+v, want %+v", principal, got, want)
 		}

@@ -32,6 +32,9 @@ func (s *siteRow) findings() (found []finding) {
 			note("bad", s.Key+": "+prohibition(g), "Requests use other proxies if there are any.")
 			continue
 		}
+		if diagnosis.BypassesBlocks(s.Now) { // The banner about the site says so, and names the tier.
+			continue
+		}
 		note("bad", s.Key+" blocks "+groupInWords(g.Group),
 			"It has refused several of these exits in a row, so requests use other proxies if there are any.")
 	}

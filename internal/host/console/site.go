@@ -135,7 +135,7 @@ func errorInWords(code string) string { return cmp.Or(diagnosis.Interruption(cod
 func verdictInWords(verdict string) string {
 	return map[string]string{
 		"refused": "exit refused", "paused": "exit paused", "forbidden": "URL forbidden",
-		"occasional": "URL or chance", "old_cookies": "probably old cookies",
+		"occasional": "perhaps URL or chance", "old_cookies": "probably old cookies",
 	}[verdict]
 }
 

@@ -78,7 +78,7 @@ var (
 	blocksGroups = inference{
 		wording{"blocks {groups}", "probably blocks {groups}"},
 		func(d describer) confidence {
-			mayHaveServed := !d.row.LastPageAt.IsZero() && len(d.openGroups()) == 0
+			mayHaveServed := !d.row.LastPageAt.IsZero() && d.hasNoOpenGroup()
 			if mayHaveServed && !slices.ContainsFunc(d.row.BannedGroups, d.blocks) {
 				return hedged
 			}

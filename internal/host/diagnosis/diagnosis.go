@@ -27,6 +27,8 @@ type Site struct {
 	Alert   Alert
 	// RefusesExits says that the site refuses or drops some exits, and not only for their rate.
 	RefusesExits bool
+	// BypassesBlocks is the result of the function of that name.
+	BypassesBlocks bool
 	// Warnings are not a part of Behaviour.
 	Warnings []Warning
 	// Slowdown is nil unless turning learning off could speed the crawl up.
@@ -78,24 +80,26 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	ofPlatform := d.platformClauses()
 	behaviour := slices.Concat(d.conclusions(), []clause{d.deadHost()}, claims(d.blockedGroups(), d.bannedGroups(), d.banRate()))
 	effects := slices.Concat(d.prohibitions(), claims(d.bans()), d.blockedRequests(),
-		claims(d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier()), []clause{d.unserved(), d.noWholePage()})
+		claims(d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), cmp.Or(d.tier(), d.bypass())),
+		[]clause{d.unserved(), d.noWholePage()})
 
 	s := Site{
-		Host:         row.Key,
-		Behaviour:    inFull(behaviour...),
-		Effects:      join(inFull(effects...), d.waits(), refusesHandshake.about(d)),
-		Evidence:     Evidence(row),
-		Conclusions:  describer{row: row}.conclusionNames(),
-		Stalled:      d.standsStill() || d.longestWait() >= longWait || d.shows(standstill),
-		RefusesExits: d.shows(exitsFail),
-		Warnings:     Warnings(row.Findings),
-		Slowdown:     d.slowdown(),
-		waits:        d.waits(),
-		sessions:     sessions(row),
-		proxyRefusal: d.proxyRefusal(),
-		uninspected:  d.uninspected(),
-		Platform:     d.platform(),
-		ofPlatform:   inFull(ofPlatform...),
+		Host:           row.Key,
+		Behaviour:      inFull(behaviour...),
+		Effects:        join(inFull(effects...), d.waits(), refusesHandshake.about(d)),
+		Evidence:       Evidence(row),
+		Conclusions:    describer{row: row}.conclusionNames(),
+		Stalled:        d.standsStill() || d.longestWait() >= longWait || d.shows(standstill),
+		RefusesExits:   d.shows(exitsFail),
+		BypassesBlocks: BypassesBlocks(row),
+		Warnings:       Warnings(row.Findings),
+		Slowdown:       d.slowdown(),
+		waits:          d.waits(),
+		sessions:       sessions(row),
+		proxyRefusal:   d.proxyRefusal(),
+		uninspected:    d.uninspected(),
+		Platform:       d.platform(),
+		ofPlatform:     inFull(ofPlatform...),
 	}
 	if s.Platform != "" && s.Behaviour == "" { // The other figures are those of one host.
 		s.Effects = join(d.pace(), d.waits())
@@ -157,15 +161,15 @@ func Evidence(row *client.ActivityRow) string {
 }
 
 // InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a
-// group that it has banned. So is one that may refuse the gateway's handshake, that the proxies refuse,
-// for which a session has moved, or whose Site needs inspection that its traffic lacks. A host that a broad crawl has
-// given up is not, because NeverServed covers it.
+// group that it has banned or whose block is bypassed. So is one that may refuse the gateway's
+// handshake, that the proxies refuse, for which a session has moved, or whose Site needs inspection that
+// its traffic lacks. A host that a broad crawl has given up is not, because NeverServed covers it.
 func InTrouble(row *client.ActivityRow) bool {
 	if row.NeverServed {
 		return false
 	}
 	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups)+len(row.SessionMoves)+len(row.UnappliedSites) > 0 ||
-		mayRefuseHandshake(row) || IsRefusedByProxies(row)
+		mayRefuseHandshake(row) || IsRefusedByProxies(row) || BypassesBlocks(row)
 }
 
 // InNamespace returns row without the findings and groups of other namespaces. An empty namespace
@@ -185,6 +189,9 @@ func InNamespace(row client.ActivityRow, namespace string) client.ActivityRow {
 	row.BlockedGroups = slices.DeleteFunc(slices.Clone(row.BlockedGroups), func(b client.BlockedGroup) bool {
 		return b.Namespace != namespace
 	})
+	if row.LastPages != nil && foreign(row.LastPages.Group) {
+		row.LastPages = nil
+	}
 	row.BannedGroups = slices.DeleteFunc(slices.Clone(row.BannedGroups), foreign)
 	row.UnappliedSites = slices.DeleteFunc(slices.Clone(row.UnappliedSites), func(s client.UnappliedSite) bool {
 		return s.Namespace != namespace

@@ -40,7 +40,7 @@ func (d describer) blockedGroups() string {
 	}
 
 	names := d.groupNames(blocked[0].Namespace+"/"+blocked[0].Group, len(blocked))
-	if len(d.openGroups()) == 0 {
+	if d.hasNoOpenGroup() {
 		return blocksGroups.about(d, "{groups}", "every address of "+names+d.rule()+", and no other group serves it")
 	}
 	return blocksGroups.about(d, "{groups}", names+d.rule())
@@ -81,6 +81,8 @@ func (d describer) openGroups() []client.GroupActivity {
 		return g.Requests == 0 || d.blocks(g.Group)
 	})
 }
+
+func (d describer) hasNoOpenGroup() bool { return len(d.openGroups()) == 0 && !BypassesBlocks(d.row) }
 
 // bannablePages leaves out those of vendors, whose exits are replaced without a ban.
 func (d describer) bannablePages() int64 {
@@ -244,6 +246,18 @@ func (d describer) topGroup() client.GroupActivity {
 	return slices.MaxFunc(open, func(a, b client.GroupActivity) int { return a.Tier - b.Tier })
 }
 
+// carrier names a group that carries requests.
+func (d describer) carrier(g client.GroupActivity) string {
+	switch kind, name := GroupName(g.Group, d.shorten); {
+	case !g.Rotating:
+		return "the " + kind + " " + name
+	case kind == "proxy":
+		return "the vendor " + name
+	default: // The name is that of a list, and not that of a vendor.
+		return "rotating proxies (" + kind + " " + name + ")"
+	}
+}
+
 // tier names the top group, if the site has moved up to it or it is a vendor.
 func (d describer) tier() string {
 	row, top := d.row, d.topGroup()
@@ -251,15 +265,7 @@ func (d describer) tier() string {
 		return ""
 	}
 
-	kind, name := GroupName(top.Group, d.shorten)
-	group := "the " + kind + " " + name
-	switch {
-	case top.Rotating && kind == "proxy":
-		group = "the vendor " + name
-	case top.Rotating: // The name is that of a list, and not that of a vendor.
-		group = "rotating proxies (" + kind + " " + name + ")"
-	}
-
+	group := d.carrier(top)
 	share := Share(float64(top.Requests) / float64(max(row.Requests, 1)))
 	switch moved := movedUp.about(d, "{share}", share, "{tier}", strconv.Itoa(top.Tier), "{group}", group); {
 	case moved != "":

@@ -37,6 +37,9 @@ func (d describer) verdict(ofPlatform, behaviour, effects []clause) Verdict {
 		return Verdict{Cause: firstClaim(ofPlatform)}
 	case refusedGroups != "" && m.hides&groupsAsCause == 0:
 		v = Verdict{Cause: host + " " + refusedGroups, Action: useOtherAddresses}
+		if bypass := d.bypass(); bypass != "" {
+			return Verdict{Cause: v.Cause + ", so " + bypass}
+		}
 	case m.signs&mayBeLimit != 0 && v.LearnedRate != "":
 		v.isLimit = true
 		v.Cause = host + " was paced at a learned rate" + note(f.Sign)

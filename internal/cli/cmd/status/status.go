@@ -44,9 +44,10 @@ are silent for 20 seconds, the operator cannot read from Kubernetes, or the disk
 is full. It names a failing lease store, file reload, list refresh or
 --notify-url, and a write of the operator that Kubernetes is rejecting.
 
-The rest needs no attention: a few dead entries of a list, paced sites, other
-conclusions about sites, hosts of a broad crawl that have served no page, unusual
-proxies, and settings of a Site that cannot apply without inspection.`,
+The rest needs no attention: a few dead entries of a list, a blocked list or pool
+whose pages other proxies get, paced sites, other conclusions about sites, hosts
+of a broad crawl that have served no page, unusual proxies, and settings of a
+Site that cannot apply without inspection.`,
 		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}

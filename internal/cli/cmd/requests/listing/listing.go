@@ -27,15 +27,6 @@ const (
 	requestWidth = 80
 )
 
-var verdictTexts = map[string]string{
-	"refused":     "the site refuses this exit",
-	"forbidden":   "the site forbids this URL",
-	"paused":      "the exit is paused until a test works",
-	"occasional":  "the exit works, so the URL or chance is to blame",
-	"old_cookies": "the exit works, so the site probably ties the cookies to an earlier exit",
-	"unknown":     "the cause is unknown",
-}
-
 // Printer prints requests in batches, and says on notes when some may be missing.
 type Printer struct {
 	w, notes io.Writer
@@ -132,7 +123,7 @@ func (p *Printer) describe(b *strings.Builder, r client.RecentRequest) {
 		tookText(r.WaitMillis), tookText(r.DurationMillis-r.WaitMillis), r.Method+" "+r.Host+r.Path)
 	writePhrases(b, "  ", requestPhrases(r))
 	for i, try := range r.Tries {
-		writePhrases(b, fmt.Sprintf("  %d. ", r.OmittedTries+i+1), tryPhrases(try, r.Tries))
+		writePhrases(b, fmt.Sprintf("  %d. ", r.OmittedTries+i+1), tryPhrases(try, &r))
 	}
 	writePhrases(b, "  ", endingPhrases(r))
 }
@@ -182,8 +173,8 @@ func proxyName(t client.RecentTry, all []client.RecentTry) string {
 	return t.Address
 }
 
-func tryPhrases(t client.RecentTry, all []client.RecentTry) []string {
-	exit := proxyName(t, all)
+func tryPhrases(t client.RecentTry, r *client.RecentRequest) []string {
+	exit := proxyName(t, r.Tries)
 	if t.Exit != "" {
 		exit += " exit " + t.Exit
 	}
@@ -195,10 +186,36 @@ func tryPhrases(t client.RecentTry, all []client.RecentTry) []string {
 	if t.Kind != "" {
 		phrases = append(phrases, diagnosis.TryKind(t.Kind))
 	}
-	if text := verdictTexts[t.Verdict]; text != "" {
+	if text := verdictText(t, r); text != "" {
 		phrases = append(phrases, text)
 	}
 	return phrases
+}
+
+// verdictText claims no more than r shows. The gateway also blames the URL or chance without a test,
+// such as at a site that has served no page yet.
+func verdictText(t client.RecentTry, r *client.RecentRequest) string {
+	const ok = string(gatewayapi.OK)
+	passedTest := slices.ContainsFunc(r.OwnRequests, func(own client.OwnRequest) bool {
+		return own.Proxy == t.Proxy && own.Result == ok
+	})
+
+	switch {
+	case t.Verdict == "occasional" && passedTest:
+		return "the exit works for a test request, so the URL or chance is to blame"
+	case t.Verdict == diagnosis.Forbidden && r.Result == ok:
+		return "the site blocks this URL for this exit"
+	}
+	return verdictTexts[t.Verdict]
+}
+
+var verdictTexts = map[string]string{
+	"refused":     "the site refuses this exit",
+	"forbidden":   "the site forbids this URL",
+	"paused":      "the exit is paused until a test works",
+	"occasional":  "the URL or chance may be the cause",
+	"old_cookies": "the site probably ties the cookies to an earlier exit",
+	"unknown":     "the cause is unknown",
 }
 
 func causePhrases(e client.RequestEnding) (phrases []string) {

@@ -119,3 +119,35 @@ func TestRequests_ExplainsKindsOfTriesAndEndingsWithoutAStatus(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 }
+
+func TestRequests_ClaimOnlyWhatTheRequestShows(t *testing.T) {
+	const works, forbids = "the exit works", "the site forbids this URL"
+	test := func(proxy, result string) []client.OwnRequest {
+		return []client.OwnRequest{{TryNumber: 1, Proxy: proxy, Result: result}}
+	}
+	for name, c := range map[string]struct {
+		verdict, result string
+		tests           []client.OwnRequest
+		claim           string
+		want            bool
+	}{
+		"no test request":           {"occasional", "ok", nil, works, false},
+		"a blocked test request":    {"occasional", "ok", test("default/a", "banned"), works, false},
+		"a test of another exit":    {"occasional", "ok", test("default/b", "ok"), works, false},
+		"a served test request":     {"occasional", "ok", test("default/a", "ok"), works, true},
+		"cookies without a test":    {"old_cookies", "ok", nil, works, false},
+		"a URL that a tier has got": {"forbidden", "ok", test("default/a", "ok"), forbids, false},
+		"a URL that no tier gets":   {"forbidden", "banned", test("default/a", "ok"), forbids, true},
+	} {
+		got := NewPrinter(nil, nil, "", time.Time{}).Text([]client.RecentRequest{{
+			Result: c.result, OwnRequests: c.tests,
+			Tries: []client.RecentTry{
+				{Proxy: "default/a", Result: "banned", Status: 403, Verdict: c.verdict},
+				{Proxy: "default/acme", Tier: 1, Result: c.result},
+			},
+		}})
+		if strings.Contains(got, c.claim) != c.want {
+			t.Errorf("%s:\n%s", name, got)
+		}
+	}
+}
