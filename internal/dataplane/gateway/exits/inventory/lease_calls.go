@@ -18,6 +18,15 @@ type LeaseCall struct {
 	notices uint64
 }
 
+// pendingMove is a session's move to a lease that could not be accepted, usually because the view did
+// not have its proxy yet. The operator announces a move only once.
+type pendingMove struct {
+	// from is as in gatewayapi.LeaseResponse.MovedFrom.
+	from string
+	// ends is when the session ends unless it is used.
+	ends time.Time
+}
+
 // BeginCall begins a lease call, whose request is req with the lifetime and the session of c added.
 // Further connections of the session wait for the response until EndCall.
 func (all *Leases) BeginCall(c *Client, req *gatewayapi.LeaseRequest, now time.Time) *LeaseCall {
@@ -61,7 +70,7 @@ func (all *Leases) EndCall(call *LeaseCall) {
 
 // Accept records the lease that was granted for call. It returns nil if the lease has been retired,
 // or if the view does not have its proxy. The Move is zero unless the lease has given a session
-// another exit.
+// another exit. If an earlier response has announced a move to that lease in vain, Accept adds it to resp.
 func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now time.Time) (_ *Lease, move Move) {
 	c, p, l := call.client, all.view.Instance(resp.Name, resp.Proxy), all.byID[resp.ID]
 	_, retired := all.retired[resp.ID]
@@ -69,7 +78,15 @@ func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now t
 		if l == nil && (retired || c.Session == "") {
 			all.release(resp.ID)
 		}
+		if resp.MovedFrom != "" {
+			all.pendingMoves[resp.ID] = pendingMove{from: resp.MovedFrom, ends: now.Add(call.Request.TTL.Duration())}
+		}
 		return nil, Move{}
+	}
+
+	if pending, found := all.pendingMoves[resp.ID]; found {
+		delete(all.pendingMoves, resp.ID)
+		resp.MovedFrom, resp.Resumed = pending.from, false
 	}
 
 	if l == nil {

@@ -104,6 +104,8 @@ type Leases struct {
 	// retired has the IDs of the leases that the operator has withdrawn, and when. The response
 	// that grants such a lease can still be on its way.
 	retired map[string]time.Time
+	// pendingMoves has the moves that Accept has not passed on yet, by the ID of the new lease.
+	pendingMoves map[string]pendingMove
 	// released has the leases that the next report gives back.
 	released []string
 }
@@ -114,6 +116,7 @@ func newLeases(o *Options, view *View, vendor *VendorExits) *Leases {
 		cut: o.Cut, mayHaveExpired: o.MayHaveExpired,
 		byID: map[string]*Lease{}, sessions: map[sessionKey]*Lease{}, perPrincipal: map[string]int{},
 		pendingCalls: map[sessionKey]chan struct{}{}, retired: map[string]time.Time{},
+		pendingMoves: map[string]pendingMove{},
 	}
 }
 
@@ -273,6 +276,8 @@ func (all *Leases) release(id string) {
 // operator's response to Extend.
 func (all *Leases) Due(now time.Time) map[string]gatewayapi.Millis {
 	maps.DeleteFunc(all.retired, func(_ string, at time.Time) bool { return now.Sub(at) > LongestCall })
+	maps.DeleteFunc(all.pendingMoves, func(_ string, m pendingMove) bool { return !m.ends.After(now) })
+
 	extend := map[string]gatewayapi.Millis{}
 	for _, l := range all.byID {
 		wanted, ttl := l.wanted, l.ttl

@@ -80,6 +80,25 @@ func TestSession_HasMovedOnlyIfItWasAliveAndGetsAnotherExit(t *testing.T) {
 	}
 }
 
+// A gateway that has never served the session learns of its move only from the operator's first response.
+func TestSession_KeepsAMoveToAProxyThatTheViewLacks(t *testing.T) {
+	r := newRig(t)
+	early := granted("l", "plain")
+	early.Name, early.MovedFrom = "new", "capped"
+	if r.accept(session("s"), early) != nil {
+		t.Fatal("a lease on an unknown proxy was accepted")
+	}
+
+	for _, want := range []string{"capped", ""} {
+		again := granted("l", "plain")
+		again.Resumed = true
+		r.accept(session("s"), again)
+		if again.MovedFrom != want || again.Resumed != (want == "") {
+			t.Errorf("the session has moved from %q (resumed: %t), want from %q", again.MovedFrom, again.Resumed, want)
+		}
+	}
+}
+
 func TestSession_DoubtsItsCookiesAfterAMoveUntilTheyGetAPageThroughTheNewExit(t *testing.T) {
 	r := newRig(t)
 	old := r.accept(session("s"), granted("l", "plain"))
