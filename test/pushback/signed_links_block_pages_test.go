@@ -36,7 +36,7 @@ func TestSignedLinksWaitOutABlockThatLooksUnlikeADeadLink(t *testing.T) {
 				s := newSetup(0)
 				s.pages, s.clients = 150, 1
 				change(s)
-				fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
+				fetchLinks(s, linkForms["no stated end"], func(*visit) *rejection { return nil })
 				s.model = either(outage(time.Minute, c.block), s.model)
 
 				r := crawlWithGateway(t, *s)
@@ -55,7 +55,7 @@ func TestLinksThatLapseDuringABlockKeepNoExitPaused(t *testing.T) {
 			s := newSetup(0)
 			s.pages, s.clients = 80, 1
 			change(s)
-			fetchLinks(s, linkForms["a token"], pages(func(n int) bool { return n >= 30 && n < 50 }, forbidden))
+			fetchLinks(s, linkForms["no stated end"], pages(func(n int) bool { return n >= 30 && n < 50 }, forbidden))
 			s.model = either(outageFromPage(30, 10*time.Second, blockPage), s.model)
 
 			r := crawlWithGateway(t, *s)
@@ -73,7 +73,7 @@ func TestLapsedLinksBlockNoExitAfterAStrayBlockPage(t *testing.T) {
 		t.Run(fmt.Sprint("in response ", stray), func(t *testing.T) {
 			s := newSetup(0)
 			s.pages, s.clients = 50, 1
-			fetchLinks(s, linkForms["a token"], pages(func(n int) bool { return n >= 20 && n < 30 }, forbidden))
+			fetchLinks(s, linkForms["no stated end"], pages(func(n int) bool { return n >= 20 && n < 30 }, forbidden))
 			frontPages := 0
 			s.model = either(chance.explains(when(func(v *visit) bool {
 				isFrontPage := v.path() == "/" && v.method == http.MethodGet
@@ -95,7 +95,7 @@ func TestLapsedLinksBlockNoExitAfterAStrayBlockPage(t *testing.T) {
 func TestSignedLinksWaitOutABlockPageLateInASlowCrawl(t *testing.T) {
 	s := newSetup(0)
 	s.pages, s.clients, s.pageTime = 130, 1, 15*time.Second
-	fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
+	fetchLinks(s, linkForms["no stated end"], func(*visit) *rejection { return nil })
 	s.model = either(outageAfter(130, time.Minute, blockPage), s.model)
 
 	r := crawlWithGateway(t, *s)
@@ -111,7 +111,7 @@ func TestSignedLinksOutlastTheirOwnBlockAfterABlockPage(t *testing.T) {
 			s := newSetup(0)
 			s.pages, s.clients = 200, 1
 			change(s)
-			fetchLinks(s, linkForms["a token"], outageFromPage(120, 30*time.Second, forbidden))
+			fetchLinks(s, linkForms["no stated end"], outageFromPage(120, 30*time.Second, forbidden))
 			s.model = either(outageFromPage(30, 10*time.Second, blockPage), s.model)
 
 			want := bounds{rejected: 200}
@@ -133,7 +133,7 @@ func TestFreshLinksEndAPauseThatANewErrorPageHasCaused(t *testing.T) {
 			s := newSetup(0)
 			s.pages, s.clients = 140, 1
 			linkCrawls[name](s)
-			fetchLinks(s, linkForms["a token"], pages(func(n int) bool { return n >= 100 && n < 110 }, forbidden))
+			fetchLinks(s, linkForms["no stated end"], pages(func(n int) bool { return n >= 100 && n < 110 }, forbidden))
 			links, hasChanged := s.model, false
 			s.model = func(v *visit) *rejection {
 				hasChanged = hasChanged || v.page() >= 90
@@ -161,7 +161,7 @@ func TestSignedLinksOutlastALongBlockPage(t *testing.T) {
 			s.pages, s.clients = 80, 1
 			change(s)
 			asImages(s)
-			fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
+			fetchLinks(s, linkForms["no stated end"], func(*visit) *rejection { return nil })
 			s.model = either(outage(2*time.Minute, blockPage), s.model)
 
 			want := bounds{rejected: 250, bought: 2}
@@ -180,7 +180,7 @@ func TestSignedImagesOutlastABanOfTheirPoolWithABlockPage(t *testing.T) {
 	s := newSetup(0)
 	s.clients = 8
 	asImages(s)
-	fetchLinks(s, linkForms["a token"], func(*visit) *rejection { return nil })
+	fetchLinks(s, linkForms["no stated end"], func(*visit) *rejection { return nil })
 	banned, requests := map[string]bool{}, 0
 	for n := range s.members {
 		banned[member(n)] = true

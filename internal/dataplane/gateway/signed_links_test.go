@@ -16,19 +16,19 @@ func TestSignedLinks_ThatHaveLapsedBlockNoExit(t *testing.T) {
 	const fresh = 8
 	signed := func(n int, ends time.Time) string { return fmt.Sprintf("?expires=%d&sig=%x", ends.Unix(), n) }
 	revoked := func(n int, _ time.Time) string { return signed(n, time.Now().Add(time.Hour)) }
-	token := func(n int, _ time.Time) string { return fmt.Sprint("?token=", n) }
+	endless := func(n int, _ time.Time) string { return fmt.Sprint("?sig=", n) }
 	for name, c := range map[string]struct {
 		query      func(n int, ends time.Time) string
 		parameters string
 		// dead is the number of lapsed links, and rejections the most that each may cost.
 		dead, rejections int
 	}{
-		"a token":                   {token, "", 40, 3},
-		"a token in a session":      {token, ",session=s", 40, 3},
-		"very many tokens":          {token, "", 250, 3},
-		"an end that has not come":  {revoked, "", 40, 3},
-		"a stated end":              {signed, "", 40, 3},
-		"a stated end in a session": {signed, ",session=s", 40, 3},
+		"no stated end":              {endless, "", 40, 3},
+		"no stated end in a session": {endless, ",session=s", 40, 3},
+		"very many without an end":   {endless, "", 250, 3},
+		"an end that has not come":   {revoked, "", 40, 3},
+		"a stated end":               {signed, "", 40, 3},
+		"a stated end in a session":  {signed, ",session=s", 40, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
@@ -85,7 +85,7 @@ func TestSignedLinks_ABlockPageInPlaceOfTheUsualRefusalBlamesTheExit(t *testing.
 
 			// The gateway fetches the front page after the fourth link and after the eighth.
 			for n := 1; n <= 8; n++ {
-				client.get(fmt.Sprintf("/files/%d?token=%[1]d", n))
+				client.get(fmt.Sprintf("/files/%d?sig=%[1]d", n))
 				if n%4 == 0 {
 					eventually.True(t, "the front page has been refused", func() bool {
 						return strings.HasSuffix(w.decisions(fmt.Sprint("/files/", n)), ": 403")
@@ -94,7 +94,7 @@ func TestSignedLinks_ABlockPageInPlaceOfTheUsualRefusalBlamesTheExit(t *testing.
 			}
 
 			refusesAll.Store(true)
-			client.get("/files/9?token=9")
+			client.get("/files/9?sig=9")
 			if got := w.decisions("/files/9"); !strings.HasPrefix(got, "403 "+c.rule) {
 				t.Errorf("got\n%s\nwant the rule %s", got, c.rule)
 			}

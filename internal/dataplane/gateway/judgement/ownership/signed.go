@@ -16,8 +16,7 @@ const (
 	Unsigned Link = iota
 	// Signed is for a URL that may have a signature or a token.
 	Signed
-	// Lasting is for a URL that is unlikely to have lapsed. It states an end that has not come yet, or
-	// only the name of its file is random, which is more often a hash of the content than a token.
+	// Lasting is for a URL that is unlikely to have lapsed. It states an end that has not come yet.
 	Lasting
 	// Expired is for a URL that states its own end, which has passed.
 	Expired
@@ -39,8 +38,6 @@ var (
 // signature is what the parameters of a URL say about a signature.
 type signature struct {
 	isFound bool
-	// isFileName says that only the name of the file suggests a signature.
-	isFileName bool
 	// ends is when the signature lapses, or zero if the URL does not say.
 	ends time.Time
 }
@@ -49,7 +46,7 @@ func (s signature) linkAt(now time.Time) Link {
 	switch {
 	case !s.ends.IsZero() && s.ends.Before(now):
 		return Expired
-	case !s.ends.IsZero(), s.isFileName:
+	case !s.ends.IsZero():
 		return Lasting
 	case s.isFound:
 		return Signed
@@ -98,7 +95,7 @@ func isSignature(name, value string) bool {
 	for rest := name; rest != ""; {
 		last, rest = cutWord(rest)
 	}
-	return strings.EqualFold(name, "token") || isAnyOf(last, signatureWords) ||
+	return isAnyOf(last, signatureWords) ||
 		len(value) >= randomLength && !isAnyOf(last, keyWords) && !beginsWithUUID(value) && hasRandomPart(value)
 }
 

@@ -22,9 +22,10 @@ func traitsOfURL(url string) urlTraits {
 		isFrontPage: url == "/", hasQuery: strings.Contains(url, "?"), isPoll: asksToWait(url),
 		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url), signature: signatureOf(url),
 	}
-	if (t.hasCredentials || t.isRandom) && namesFile(url) { // Hosts of files sign their links in many ways.
-		hasParameters := t.signature.isFound || t.hasCredentials || t.hasQuery
-		t.signature.isFileName = !hasParameters && !hasRandomPart(path.Dir(url))
+
+	// Hosts of files sign their links in many ways. But a random name alone is usually a hash of the content.
+	mayHaveToken := t.isRandom && (t.hasQuery || hasRandomPart(path.Dir(url)))
+	if (t.hasCredentials || mayHaveToken) && namesFile(url) {
 		t.signature.isFound = true
 	}
 	return t
