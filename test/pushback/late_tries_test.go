@@ -85,7 +85,7 @@ func TestLateTries_AHostThatIsMetAtItsLimitLosesNoPage(t *testing.T) {
 }
 
 func TestLateTries_ARestartOfOneBackendLosesNoPage(t *testing.T) {
-	for _, code := range []int{403, 429, 503} {
+	for _, code := range []int{403, 429, 500, 503} {
 		restart := func(firstPage int, d time.Duration) func(*setup) bounds {
 			return func(s *setup) bounds {
 				listOf(s, 10)
@@ -97,8 +97,26 @@ func TestLateTries_ARestartOfOneBackendLosesNoPage(t *testing.T) {
 		}
 		cases{
 			fmt.Sprint(code, " for three seconds"):     restart(40, 3*time.Second),
+			fmt.Sprint(code, " for five seconds"):      restart(40, 5*time.Second),
 			fmt.Sprint(code, " for ten seconds later"): restart(600, 10*time.Second),
 		}.run(t, unchanged)
+	}
+}
+
+// With one connection, a restart rejects only one URL, which looks like one that never works.
+func TestLateTries_ARestartLosesNoPageOfASingleConnection(t *testing.T) {
+	for name, c := range map[string]struct {
+		page  int
+		lasts time.Duration
+	}{"three seconds": {10, 3 * time.Second}, "ten seconds later": {400, 10 * time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				listOf(s, 4)
+				s.pages, s.clients = c.page+10, 1
+				s.model = closedAtFirst(c.lasts, func(v *visit) bool { return v.page() == c.page }, status(500))
+				return bounds{rejected: 8}.check
+			})
+		})
 	}
 }
 
@@ -203,7 +221,7 @@ func TestLateTries_BadURLsCostALongCrawlLittle(t *testing.T) {
 	}
 }
 
-// Each case has one URL that never works. With late tries, it would take five seconds.
+// Each case has one URL that never works. With late tries, it would take over four seconds.
 func TestLateTries_AreLeftOutWhereTheyCouldHarm(t *testing.T) {
 	const bad = 30
 	withField := func(name, value string) func(*setup) {
@@ -263,5 +281,26 @@ func TestLateTries_EndBeforeAClientsTimeoutOf30Seconds(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// That is the default timeout of httpx, whose ReadTimeout ends a simple script.
+func TestLateTries_OfTheFirstBadURLEndBeforeATimeoutOfFiveSeconds(t *testing.T) {
+	for _, code := range []int{403, 500, 503} {
+		for _, bad := range []int{10, 100} {
+			t.Run(fmt.Sprint(code, " for page ", bad), func(t *testing.T) {
+				simulate(t, func(s *setup) check {
+					listOf(s, 4)
+					s.pages, s.clients, s.timeout = bad+19, 1, 5*time.Second
+					s.model = pages(func(page int) bool { return page == bad }, status(code))
+					return func(r *result) error {
+						if len(r.failures) > 0 {
+							return fmt.Errorf("the client has got %v instead of the site's response", r.failures)
+						}
+						return bounds{lost: 1, rejected: 6}.check(r)
+					}
+				})
+			})
+		}
 	}
 }

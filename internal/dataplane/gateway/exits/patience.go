@@ -14,16 +14,24 @@ type Patience struct {
 	Lasts time.Duration
 	// HitsWorkingURLs says that the same kind of rejection has lately meant a limit or chance.
 	HitsWorkingURLs bool
+	// Rejections counts the rejected tries of the whole crawl, including this one.
+	Rejections int
 }
 
-// Patience returns the patience with the request of t, which was rejected in that way.
+// Patience counts the rejection of t, which was of that sort, and returns the patience with its request.
 func (t *Try) Patience(trouble breadth.Trouble, sign site.Sign) Patience {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
 	if !t.Site().Learns() {
 		return Patience{}
 	}
-	return Patience{t.request().crawled.Patience(trouble), t.known().HitsWorkingURLs(sign, t.m.o.Clock.Now())}
+
+	crawled := t.request().crawled
+	return Patience{
+		Lasts:           crawled.Patience(trouble),
+		HitsWorkingURLs: t.known().HitsWorkingURLs(sign, t.m.o.Clock.Now()),
+		Rejections:      crawled.CountRejection(),
+	}
 }
 
 // AddPatience adds d to the patience of the request's crawl. d is negative after a wait in vain.

@@ -43,6 +43,8 @@ type patience struct {
 	balances [EarlyWait + 1]time.Duration
 	// earnedUntil is the end of the time for which pages have added to the balances.
 	earnedUntil time.Time
+	// rejections counts the rejected tries.
+	rejections int
 }
 
 // Patience returns for how long after its first rejection a request of the crawl of h may still be
@@ -52,6 +54,15 @@ func (h *Host) Patience(t Trouble) time.Duration {
 		return 0
 	}
 	return firstPatience + h.crawl.patience.balances[t]
+}
+
+// CountRejection counts a rejected try, and returns how many the crawl of h has had. h can be nil.
+func (h *Host) CountRejection() int {
+	if h == nil {
+		return 0
+	}
+	h.crawl.patience.rejections++
+	return h.crawl.patience.rejections
 }
 
 // AddPatience adds d, which can be negative, to the patience of the crawl of h. h can be nil.

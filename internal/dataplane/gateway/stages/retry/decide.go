@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 )
 
 const (
@@ -69,6 +70,7 @@ func (s *State) noteTry(e *Event) {
 
 	if e.Kind == Judged {
 		s.addVerdict(e)
+		s.late.mayHitOthers = s.late.mayHitOthers || e.Verdict == blocks.Unknown
 	}
 	if e.OnLogin { // the site limits the request's credentials, so a higher tier does not help
 		s.need.Tiers.Floor = 0

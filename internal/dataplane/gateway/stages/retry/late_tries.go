@@ -24,6 +24,8 @@ const (
 	// commonTimeout is the timeout of many clients. Late tries end in time for such a client to get
 	// the site's response.
 	commonTimeout = 30 * time.Second
+	// shortTimeout is the default timeout of httpx: https://www.python-httpx.org/advanced/timeouts/.
+	shortTimeout = 5 * time.Second
 	// retriesAreInVain is the row of the table LastTry that shortens the tries of a suspected URL.
 	retriesAreInVain Rule = "LastTry/retries-are-in-vain"
 )
@@ -41,6 +43,9 @@ type lateTries struct {
 	// patience does not grow once the late tries have begun, because the crawl does not know yet that
 	// they may be in vain.
 	patience exits.Patience
+	// mayHitOthers says that the cause may not be the URL. The crawl has had other rejections between those
+	// of the request, as in a restart, or no control request could show that the exit works.
+	mayHitOthers bool
 	// mayPass says that the last try has got a rejection that may pass with time.
 	mayPass bool
 	// refused has the exit of each refusal.
@@ -63,6 +68,13 @@ func (l *lateTries) refusalsLeft() int {
 	return left
 }
 
+// heedsShortTimeout reports whether the late tries must end before shortTimeout. That would cost pages in
+// a longer restart, so it applies only if nothing suggests that the rejection will pass, and the crawl has
+// not earned far more patience.
+func (l *lateTries) heedsShortTimeout() bool {
+	return !l.mayHitOthers && !l.patience.HitsWorkingURLs && l.patience.Lasts < 2*shortTimeout
+}
+
 // troubleOf returns the patience from which the rejection e draws.
 func troubleOf(e *Event) breadth.Trouble {
 	switch hasServed := hasWorked(&e.Assessment) && e.Effort == breadth.Full; {
@@ -83,6 +95,8 @@ func (s *State) noteForLateTries(e *Event, exit exits.Ref, patience exits.Patien
 	l := &s.late
 	if l.rejected.IsZero() {
 		l.rejected, l.tier = e.Now, e.Tier
+	} else if patience.Rejections > l.patience.Rejections+1 {
+		l.mayHitOthers = true
 	}
 	if e.Sign.Outcome == site.Refused {
 		l.refused = with(l.refused, exit)
@@ -137,13 +151,24 @@ func (s *State) nextLateTry(e *Event) (at time.Time, ok bool) {
 		pause = l.patience.Lasts // the only late try that is left comes as late as it may
 	}
 
-	if timeout := s.Arrived.Add(commonTimeout); e.Now.Before(timeout) {
-		until = timing.Earliest(until, timeout.Add(-commonTimeout/6-e.Took))
+	shortestPause := forLateTry.First
+	if last, ok := s.lastTryWithin(shortTimeout, e); ok && last.Before(until) && l.heedsShortTimeout() {
+		until, shortestPause = last, forLuck.First // the little time that there is must be used
+	}
+	if last, ok := s.lastTryWithin(commonTimeout, e); ok {
+		until = timing.Earliest(until, last)
 	}
 	until = timing.Earliest(until, s.Deadline)
 
-	earliest := policy.Later(e.Now.Add(forLateTry.First), s.blocked.statedEnd)
+	earliest := policy.Later(e.Now.Add(shortestPause), s.blocked.statedEnd)
 	return policy.Later(timing.Earliest(e.Now.Add(pause), until), earliest), !earliest.After(until)
+}
+
+// lastTryWithin returns when the last try must begin for a client with that timeout to get its response.
+// ok is false if such a client would have left by now.
+func (s *State) lastTryWithin(timeout time.Duration, e *Event) (at time.Time, ok bool) {
+	leaves := s.Arrived.Add(timeout)
+	return leaves.Add(-timeout/6 - e.Took), e.Now.Before(leaves)
 }
 
 // tryLate returns the action for a late try in place of the action a, which gives the request up. It
