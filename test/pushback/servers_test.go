@@ -29,6 +29,8 @@ type visit struct {
 	// cursor.
 	batch int
 	delay time.Duration
+	// fields are for a model that adds header fields to the page, through setup.pageFields.
+	fields []message.Field
 	// cause says why a generated site has rejected the visit. It is only for the trace and the
 	// counts of decisions.
 	cause cause

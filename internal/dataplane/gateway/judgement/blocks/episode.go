@@ -76,7 +76,10 @@ func (ep *episode) add(sign site.Sign, retryAfter time.Duration, now time.Time) 
 	if ep.proven == 0 || sign == ep.sign {
 		ep.last = now
 	}
-	if retryAfter > 0 {
+
+	// A page arrives later than a rejection, so its reset would seem to lie after the exit's pause, and be false.
+	repeatsEnd := sign == site.UsedUpQuota && ep.end.After(now)
+	if retryAfter > 0 && !repeatsEnd {
 		ep.end = now.Add(retryAfter)
 	}
 }

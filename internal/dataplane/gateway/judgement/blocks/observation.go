@@ -28,6 +28,11 @@ func (m moment) learn(f fact, sign site.Sign) {
 	m.traceFact(key)
 	m.site.facts[key] = m.now.Add(f.lifetime())
 	m.site.table.shareFact(m.site, key, m.now)
+
+	// A quota shows in its rejections and in its last page, which must not be blamed on a login then.
+	if f == meansLimit && sign.Quota && sign != site.UsedUpQuota {
+		m.learn(f, site.UsedUpQuota)
+	}
 }
 
 // keyOf keeps a fact about URLs to the principal of the event, because other principals ask for other

@@ -163,7 +163,7 @@ func (o *observation) addToEpisode(r *RejectedTry, x *exit, before exitState) {
 
 	cannotAwaitSuccess := r.Last && r.Sign.Outcome == site.Limited
 	isFromMember := r.Corroborated && !r.FromGuest
-	if cannotAwaitSuccess || isFromMember {
+	if cannotAwaitSuccess || isFromMember || o.provesQuota(r) {
 		x.episode.prove(r.Sign)
 	}
 }
