@@ -123,7 +123,7 @@ gateway-api-secret: ## Generate the API's certificate for gateways, unless it ex
 # These are the two Secrets of the kustomize component inspection.
 .PHONY: inspection-secrets
 inspection-secrets: gateway-api-secret ## Generate the certificates for inspection, unless they exist.
-	@$(call certificate,egress-proxies-inspection-ca,basicConstraints=critical$(comma)CA:true$(comma)pathlen:1,keyUsage=critical$(comma)keyCertSign)
+	@$(call certificate,egress-proxies-inspection-ca,basicConstraints=critical$(comma)CA:true$(comma)pathlen:2,keyUsage=critical$(comma)keyCertSign)
 
 ##@ Images and releases
 

@@ -12,8 +12,8 @@ type SignRequest struct {
 	PublicKey []byte `json:"publicKey"`
 }
 
-// SignResponse holds the intermediate certificate and then the CA that has signed it, both in DER
-// form.
+// SignResponse holds the intermediate certificate and then the chain of the CA that has signed it,
+// in DER form.
 type SignResponse struct {
 	Chain [][]byte `json:"chain"`
 }

@@ -52,7 +52,9 @@ var ErrPublicKey = errors.New("must be an ECDSA P-256 key in PKIX DER form")
 // Authority is a CA with its key, and the other CA certificates that clients receive in the same
 // bundle. It is immutable.
 type Authority struct {
-	signer    *x509.Certificate
+	signer *x509.Certificate
+	// chain follows an intermediate that signer has signed, in DER form.
+	chain     [][]byte
 	key       crypto.Signer
 	id        string
 	published []byte
@@ -71,7 +73,8 @@ func Generate(now time.Time) (certPEM, keyPEM []byte, err error) {
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
-		MaxPathLen:            1,
+		// This leaves room for a gateway's intermediate below the cross-certificate of the next CA.
+		MaxPathLen: 2,
 	}
 	template.NotBefore, template.NotAfter = Validity(now)
 
@@ -89,6 +92,10 @@ func Generate(now time.Time) (certPEM, keyPEM []byte, err error) {
 
 // Parse reads one or more CA certificates and a key. The certificate that matches the key signs; if
 // several match, the one that expires last signs. No error quotes the input.
+//
+// A cross-certificate is a copy of a self-signed certificate that another CA has signed (RFC 5280,
+// section 3.2). It is not published. Gateways present it in place of the original, so that clients
+// that trust only the other CA accept their chains too.
 func Parse(certPEM, keyPEM []byte) (*Authority, error) {
 	certificates, err := ParseCertificates(certPEM)
 	if err != nil {
@@ -100,8 +107,9 @@ func Parse(certPEM, keyPEM []byte) (*Authority, error) {
 		return nil, fmt.Errorf("the key file %w", err)
 	}
 
-	a := &Authority{key: key, published: Encode(certificates)}
-	for _, c := range certificates {
+	published, crosses := separateCrosses(certificates)
+	a := &Authority{key: key, published: Encode(published)}
+	for _, c := range published {
 		if matches(c, key) && (a.signer == nil || c.NotAfter.After(a.signer.NotAfter)) {
 			a.signer = c
 		}
@@ -116,7 +124,8 @@ func Parse(certPEM, keyPEM []byte) (*Authority, error) {
 		return nil, errors.New("the CA's key usage lacks keyCertSign")
 	}
 
-	a.id = digest(a.signer.Raw)
+	a.chain = chainOf(a.signer, crosses, published)
+	a.id = digest(bytes.Join(a.chain, nil))
 	return a, nil
 }
 
@@ -130,8 +139,8 @@ func digest(der []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// ID is the SHA-256 fingerprint of the certificate that signs. It does not depend on the other
-// published certificates.
+// ID identifies the certificates that Sign returns after the intermediate. Without a
+// cross-certificate, it is the SHA-256 fingerprint of the certificate that signs.
 func (a *Authority) ID() string { return a.id }
 
 // PEM returns all published CA certificates, without anything else that their file contains.
@@ -146,7 +155,7 @@ func (a *Authority) NotAfter() time.Time { return a.signer.NotAfter }
 func (a *Authority) Redate(now time.Time) (certPEM []byte, err error) {
 	valid := !now.Before(a.signer.NotBefore) && now.Before(a.signer.NotAfter)
 	if valid || !strings.HasPrefix(a.signer.Subject.CommonName, namePrefix) ||
-		!bytes.Equal(a.published, encode(a.signer.Raw)) {
+		!bytes.Equal(a.published, encode(a.chain[0])) {
 		return nil, nil
 	}
 
@@ -166,8 +175,8 @@ func (a *Authority) Redate(now time.Time) (certPEM []byte, err error) {
 }
 
 // Sign certifies a key as an intermediate that can sign only server certificates. It returns the
-// intermediate and then the CA, in DER form. It fails with ErrPublicKey for a bad key, and with
-// another error if the CA is not valid now.
+// intermediate and then the CA's chain, in DER form, which the caller must not change. It fails with
+// ErrPublicKey for a bad key, and with another error if the CA is not valid now.
 func (a *Authority) Sign(publicKeyDER []byte, now time.Time) (chain [][]byte, err error) {
 	parsed, err := x509.ParsePKIXPublicKey(publicKeyDER)
 	public, ok := parsed.(*ecdsa.PublicKey)
@@ -197,5 +206,5 @@ func (a *Authority) Sign(publicKeyDER []byte, now time.Time) (chain [][]byte, er
 	if err != nil {
 		return nil, fmt.Errorf("signing the intermediate: %w", err)
 	}
-	return [][]byte{der, bytes.Clone(a.signer.Raw)}, nil
+	return append([][]byte{der}, a.chain...), nil
 }

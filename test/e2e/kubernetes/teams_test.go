@@ -40,12 +40,8 @@ inspection: {enabled: true, siteCA: {existingConfigMap: site-ca}}
 teams: {entries: [%s]}
 `
 
-// endlessCrawl makes new connections until one page fails. Before each, it prints the beginning of
-// the first certificate in its ConfigMap.
-const endlessCrawl = `while :; do
-  { read -r _; read -r line; } </etc/egress-proxies/ca.crt; echo "$line"
-  curl -sS --fail --fail-early --rate 2/s "$0?[1-2]" || exit 1
-done`
+// endlessCrawl makes new connections until one page fails.
+const endlessCrawl = `while curl -sS --fail --fail-early --rate 2/s "$0?[1-2]"; do :; done; exit 1`
 
 // teams is a release with two namespaces that have one proxy each.
 type teams struct {
@@ -69,7 +65,7 @@ func TestTeams_CrawlWithOneEntryInTheValues(t *testing.T) {
 
 	pages := m.changeCA()
 	m.wantOnePage(plainSample, shopExit)
-	proved(t, "two Jobs get %d pages across the documented change of the CA, and lose none", pages)
+	proved(t, "Jobs with and without epx run get %d pages across the documented change of the CA, and lose none", pages)
 
 	rotated := m.proxyURL(m.shop)
 	m.apply(fmt.Sprintf("{namespace: %s, generation: 2}, {namespace: %s}", m.shop.namespace, m.news.namespace))
@@ -247,61 +243,101 @@ func (m *teams) awaitPages(job *batchv1.Job) (pages int) {
 	return pages
 }
 
-// changeCA follows the installation guide while Jobs run, and returns the number of their pages. curl
-// reads the ConfigMap again each time, so its Job begins before the first step. epx run reads it only
-// once, so its Job begins after that step, as the guide demands.
+// changeCA follows the installation guide while Jobs run, and returns the number of their pages. Both
+// samples begin before the first step: curl reads the ConfigMap for each page, and epx run only once.
 func (m *teams) changeCA() (pages int) {
 	t := m.t
+	const publish, awaitJobs, switchKey, withdraw = 0, 1, 2, 3
 	_, section, _ := strings.Cut(m.read("docs/getting-started/install.md"), "\n### Change the CA\n")
-	steps := regexp.MustCompile("(?s)```console\n(.*?)```").FindAllStringSubmatch(section, 3)
+	steps := regexp.MustCompile("(?s)```console\n(.*?)```").FindAllStringSubmatch(section, withdraw+1)
 	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
 	must(t, err)
-	follow := func(step int) {
-		cmd := exec.CommandContext(t.Context(), "bash", "-euc", strings.ReplaceAll("\n"+steps[step][1], "\n$ ", "\n"))
+	log, err := os.Create(m.home + "/steps.log")
+	must(t, err)
+	defer log.Close()
+	output := func() string { text, _ := os.ReadFile(log.Name()); return string(text) }
+	run := func(step int) error {
+		script := strings.NewReplacer("\n$ ", "\n", "-n shop", "-n "+m.shop.namespace).Replace("\n" + steps[step][1])
+		cmd := exec.CommandContext(t.Context(), "bash", "-euc", script)
 		cmd.Dir, cmd.Env = m.home, append(os.Environ(), "PATH="+kubectl+":"+os.Getenv("PATH"))
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("step %d: %v\n%s", step+1, err, out)
+		cmd.Stdout, cmd.Stderr = log, log
+		if err := cmd.Run(); err != nil {
+			return fmt.Errorf("%s: %w\n%s", script, err, output())
 		}
-		m.refreshVolumes(m.system)
-	}
-	awaitCAs := func(want int) (firstLine string) {
-		bundle := &corev1.ConfigMap{}
-		wait(t, reloadIn, fmt.Sprint(want, " CAs in the team's ConfigMap"), func() string {
-			must(t, m.client.Get(t.Context(), client.ObjectKey{Namespace: m.shop.namespace, Name: releaseName}, bundle))
-			if got := strings.Count(bundle.Data["inspection-ca.crt"], "BEGIN"); got != want {
-				return fmt.Sprint("it has ", got)
-			}
-			return ""
-		})
-		m.refreshVolumes(m.shop.namespace)
-		return strings.Split(bundle.Data["ca.crt"], "\n")[1]
+		return nil
 	}
 
-	early := m.startJob(plainSample, endlessCrawl)
-	m.awaitPages(early)
-	follow(0)
-	newCA := awaitCAs(2)
-	late := m.startJob(epxSample, endlessCrawl)
-	m.awaitJob(early, "the new CA in its volume", func(_ corev1.PodPhase, log string) bool { return strings.Contains(log, newCA) })
-	m.awaitPages(late)
+	older := []*batchv1.Job{m.startJob(plainSample, endlessCrawl), m.startJob(epxSample, endlessCrawl)}
+	for _, job := range older {
+		m.awaitPages(job)
+	}
+	must(t, run(publish))
+	m.refreshVolumes(m.system)
+	m.awaitCAs(2)
 
-	issued := func() int { return strings.Count(m.logOf(m.gateway()), "got a certificate for inspection") }
-	before := issued()
-	follow(1)
-	wait(t, reloadIn, "a new certificate for the gateway", func() string {
-		if issued() <= before {
-			return "it has logged none"
+	// The chart's CA needs no wait, so the steps go on while this command is tested.
+	waited := make(chan error, 1)
+	go func() { waited <- run(awaitJobs) }()
+	wait(t, reloadIn, "the wait naming an older Job", func() string {
+		if !strings.Contains(output(), "pod/"+older[1].Name) {
+			return "the output is " + output()
 		}
 		return ""
 	})
+	newer := m.startJob(epxSample, endlessCrawl)
+	all := append([]*batchv1.Job{newer}, older...)
+	m.awaitPages(newer)
 
-	follow(2)
-	awaitCAs(1)
-	for _, job := range []*batchv1.Job{early, late} {
+	issued := func() int { return strings.Count(m.logOf(m.gateway()), "got a certificate for inspection") }
+	for _, step := range []int{switchKey, withdraw} {
+		before := issued()
+		must(t, run(step))
+		m.refreshVolumes(m.system)
+		wait(t, reloadIn, "a new certificate for the gateway", func() string {
+			if issued() <= before {
+				return "it has logged none"
+			}
+			return ""
+		})
+		for _, job := range all {
+			m.awaitPages(job)
+		}
+	}
+	m.awaitCAs(1)
+
+	end := func(job *batchv1.Job) {
 		pages += m.awaitPages(job)
 		must(t, m.client.Delete(t.Context(), job, client.PropagationPolicy("Background")))
 	}
+	for _, job := range older {
+		if len(waited) > 0 {
+			t.Fatalf("the wait for older Jobs has ended before %s, with %v", job.Name, <-waited)
+		}
+		end(job)
+	}
+	wait(t, reloadIn, "the end of the wait for older Jobs", func() string {
+		if len(waited) == 0 {
+			return "it still runs"
+		}
+		return ""
+	})
+	must(t, <-waited)
+	end(newer)
 	return pages
+}
+
+// awaitCAs waits until the team's ConfigMap has this many CAs for inspection.
+func (m *teams) awaitCAs(want int) {
+	m.t.Helper()
+	wait(m.t, reloadIn, fmt.Sprint(want, " CAs in the team's ConfigMap"), func() string {
+		bundle := &corev1.ConfigMap{}
+		must(m.t, m.client.Get(m.t.Context(), client.ObjectKey{Namespace: m.shop.namespace, Name: releaseName}, bundle))
+		if got := strings.Count(bundle.Data["inspection-ca.crt"], "BEGIN"); got != want {
+			return fmt.Sprint("it has ", got)
+		}
+		return ""
+	})
+	m.refreshVolumes(m.shop.namespace)
 }
 
 // refreshVolumes changes the Pods of a namespace, so that the kubelet does not wait for up to a minute
