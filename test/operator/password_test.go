@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -29,7 +31,19 @@ func TestAPodRefusesNoLeaseWhileItsPasswordChanges(t *testing.T) {
 	n := newWorld(t).newNodes(163)
 	n.run = n.squid
 	leases := n.start().client(t)
-	n.add("exit", n.inPod())
+
+	// While probes fail, none confirms the new password, so leases carry the old one.
+	var probesFail atomic.Bool
+	probed := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if probesFail.Load() {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		noContent(w, r)
+	})
+	n.add("exit", n.inPod(), func(s *v1alpha1.ProxySpec) {
+		s.HealthCheck.URL, s.HealthCheck.FailureThreshold = probed.URL, new(int32(100))
+	})
 	n.allReady()
 
 	status := func(proxy *url.URL) int {
@@ -58,17 +72,37 @@ func TestAPodRefusesNoLeaseWhileItsPasswordChanges(t *testing.T) {
 		}
 		return true
 	}
+	statusWith := func(password string) int {
+		proxy := *last
+		proxy.User = url.UserPassword("crawler", password)
+		return status(&proxy)
+	}
 
 	useALease()
+	probesFail.Store(true)
 	fatal(t, n.c.Update(t.Context(), n.credentials("crawler", "second-password")))
+	eventually.True(t, "the Pod accepting the new password", func() bool { return statusWith("second-password") == http.StatusNoContent })
+
+	// The full tier goes on until Squid's cache can no longer have the old password.
+	until := time.Now()
+	if tier.All() {
+		until = until.Add(11 * time.Second)
+	}
+	eventually.True(t, "leases with the old password", func() bool {
+		late := !time.Now().Before(until)
+		if useALease() {
+			t.Fatal("a lease has the new password, which no probe has confirmed")
+		}
+		return late
+	})
+
+	probesFail.Store(false)
 	eventually.True(t, "a lease with the new password", useALease)
 	if got := status(last); refused > 0 || got != http.StatusNoContent {
 		t.Errorf("%d of %d new leases were refused, and the last one with the old password now gets %d", refused, granted, got)
 	}
 
-	wrong := *last
-	wrong.User = url.UserPassword("crawler", "neither")
-	if got := status(&wrong); got != http.StatusProxyAuthRequired {
+	if got := statusWith("neither"); got != http.StatusProxyAuthRequired {
 		t.Errorf("a wrong password gets %d", got)
 	}
 
