@@ -195,10 +195,24 @@ func TestTeams_BadEntriesGiveOneClearError(t *testing.T) {
 	}
 }
 
+// The operator leaves out a team with an invalid entry, so the chart must refuse that entry too.
+func TestTeams_TheChartAndTheOperatorRefuseANoProxyThatDoesNothing(t *testing.T) {
+	for _, entry := range []string{"https://a.example", "a.example/path", "10.0.0.0/33", "10.0.0/8", "10.0.0.*", "10.0.0.256", "fd00::/129"} {
+		teams := fmt.Sprintf("{namespace: a, noProxy: [%q]}", entry)
+		wantOneError(t, withTeams(teams), "teams.entries[0].noProxy[0]")
+
+		_, err := tokenlist.ParseTeams([]byte("{objectName: a, api: 'http://a', teams: [" + teams + "]}"))
+		if err == nil || !strings.Contains(err.Error(), "noProxy[0]: must be one host name") {
+			t.Errorf("%s gives the operator %v", entry, err)
+		}
+	}
+}
+
 func TestTeams_TheOperatorReadsEveryFieldThatTheChartWrites(t *testing.T) {
 	o := template(t, "discovery: {tls: {existingSecret: mine}}\n"+withTeams("{namespace: '123', name: 'no', generation: 2147483647, "+
 		"namespaces: [a], selector: {a/b: c}, hosts: {allow: [a.example, '::1'], deny: [b.a.example]}, observer: true, "+
-		"gatewayOnly: false, inspect: false, noProxy: [.svc, '[::1]:80', 10.0.0.0/8]}"))
+		"gatewayOnly: false, inspect: false, noProxy: [.svc, '*.a.example', 'my_db:5432', a.example., "+
+		"10.0.0.255, '10.0.0.1:80', 10.0.0.0/8, '::1', '[::1]', '[::1]:80', 'fd00::/8']}"))
 
 	teams, err := tokenlist.ParseTeams([]byte(find[corev1.ConfigMap](t, o, "ConfigMap", teamsName).Data["teams.yaml"]))
 	must(t, err)

@@ -53,6 +53,15 @@
 {{- end -}}
 {{- end -}}
 
+{{- /* The pattern of an entry of noProxy. The operator also checks the groups of an IPv6 address. */ -}}
+{{- define "teams.noProxyEntry" -}}
+{{- $name := `(\*?\.)?([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?` -}}
+{{- $byte := `(25[0-5]|(2[0-4]|1\d|[1-9])?\d)` -}}
+{{- $v4 := printf `(%s\.){3}%s` $byte $byte -}}
+{{- $v6 := `([[:xdigit:]]{0,4}:){2,7}[[:xdigit:]]{0,4}` -}}
+{{- printf `^((%s|%s|\[%s\])(:\d{1,5})?|%s/(3[0-2]|[12]?\d)|%s(/(12[0-8]|(1[01]|[1-9])?\d))?)$` $name $v4 $v6 $v4 $v6 -}}
+{{- end -}}
+
 {{- define "teams.checkEntries" -}}
 {{- $names := list "default" -}}
 {{- $namespaces := list -}}
@@ -74,6 +83,9 @@
 {{- range $j, $entry := $team.noProxy -}}
 {{- if regexMatch "^[*.]+$|/0$" $entry -}}
 {{- fail (printf "teams.entries[%d].noProxy[%d]: %q would send everything past the gateway; remove it" $i $j $entry) -}}
+{{- end -}}
+{{- if not (regexMatch (include "teams.noProxyEntry" $) $entry) -}}
+{{- fail (printf "teams.entries[%d].noProxy[%d]: %q must be one host name, address or range, such as .example.com or 10.0.0.0/8" $i $j $entry) -}}
 {{- end -}}
 {{- end -}}
 {{- $names = append $names $name -}}

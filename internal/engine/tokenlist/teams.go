@@ -147,7 +147,18 @@ func (t Team) checkUnique(earlier []Team) error {
 	return nil
 }
 
-var noProxyEntry = regexp.MustCompile(`^[A-Za-z0-9.*:/_\[\]-]{1,255}$`)
+// noProxyName matches a host name or a suffix, with an optional port. The last label has a letter, so
+// that a mistyped address is no name.
+var noProxyName = regexp.MustCompile(`^(\*?\.)?([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?(:\d{1,5})?$`)
+
+// isNoProxyEntry reports whether clients understand e. The chart's teams.checkEntries has the same rule.
+func isNoProxyEntry(e string) bool {
+	_, errAddr := netip.ParseAddr(strings.Trim(e, "[]"))
+	_, errPort := netip.ParseAddrPort(e)
+	_, errRange := netip.ParsePrefix(e)
+	// A zone can have any character, such as the comma that separates the entries.
+	return len(e) <= 255 && !strings.Contains(e, "%") && (errAddr == nil || errPort == nil || errRange == nil || noProxyName.MatchString(e))
+}
 
 func checkNoProxy(entries []string) error {
 	if len(entries) > maxNoProxy {
@@ -155,11 +166,11 @@ func checkNoProxy(entries []string) error {
 	}
 
 	for i, e := range entries {
-		if !noProxyEntry.MatchString(e) {
-			return fmt.Errorf("noProxy[%d]: must be one host name, address or range", i)
-		}
 		if prefix, err := netip.ParsePrefix(e); strings.Trim(e, "*.") == "" || err == nil && prefix.Bits() == 0 {
 			return fmt.Errorf("noProxy[%d]: it would send everything past the gateway", i)
+		}
+		if !isNoProxyEntry(e) {
+			return fmt.Errorf("noProxy[%d]: must be one host name, address or range, such as .example.com or 10.0.0.0/8", i)
 		}
 	}
 	return nil
