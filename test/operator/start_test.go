@@ -129,6 +129,9 @@ func TestAnInvalidProviderIsSkippedAtTheStart(t *testing.T) {
 	}
 
 	eventually.True(t, "the Proxy shown as unmanaged", func() bool { return strings.Contains(x.provisioned("used"), "unmanaged") })
+	if got := x.provisioned("used"); !strings.Contains(got, "or the providers file has an error") {
+		t.Errorf("the status suggests only that the provider is missing: %s", got)
+	}
 	x.add("other", x.vm("spare"))
 	eventually.True(t, "an instance of the valid provider", func() bool { return x.ready("other") })
 	if got := x.calls(); got != calls+1 {

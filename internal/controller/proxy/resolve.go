@@ -44,7 +44,7 @@ func (ps *pass) resolveProvider() {
 	case !ps.configured:
 		ps.blocked = &blocked{
 			v1alpha1.ReasonProviderNotConfigured,
-			fmt.Sprintf("provider %q is not configured; add it to the providers file", name),
+			fmt.Sprintf("provider %q is not configured, or the providers file has an error; add the provider, or fix the error that the operator logs", name),
 		}
 	case !ps.handle.Allowed(ps.key.Namespace):
 		ps.blocked = &blocked{
