@@ -79,7 +79,7 @@ func consoleShows(u *user, path string, texts ...string) {
 }
 
 // linkShows opens a console with its link, and waits until a page is current and has the texts.
-func linkShows(t *testing.T, link, path string, texts ...string) {
+func linkShows(t *testing.T, link, path string, texts ...string) (page string) {
 	jar, _ := cookiejar.New(nil)
 	browser := &http.Client{Jar: jar}
 	fetch := func(url string) string {
@@ -99,11 +99,12 @@ func linkShows(t *testing.T, link, path string, texts ...string) {
 
 	home := strings.TrimSuffix(signedIn.Request.URL.String(), "/")
 	eventually.Succeeds(t, fmt.Sprint("the console showing ", texts), func() error {
-		if page := fetch(home + path); hasAll(page, texts) != nil || strings.Contains(page, "Out of date") {
+		if page = fetch(home + path); hasAll(page, texts) != nil || strings.Contains(page, "Out of date") {
 			return fmt.Errorf("the page is %s", page)
 		}
 		return nil
 	})
+	return page
 }
 
 func TestServe_WarnsBeforeItDetachesIfNoProxyWorks(t *testing.T) {

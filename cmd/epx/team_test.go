@@ -117,23 +117,31 @@ func crawlsALimitedSite(laptop, host *user) {
 func aTeammateSeesTheBudget(laptop *user) {
 	laptop.expect(0, "1G/month", "status", "--check")
 	laptop.expect(0, "Budgets: traffic 0% of 1G/month", "top")
-	output := filepath.Join(laptop.home, "link")
+	link, stop := laptop.startConsole()
+	defer stop()
+	linkShows(laptop.t, link, "/costs", "of 1 GB a month")
+}
+
+// startConsole runs an epx console that serves the pages itself.
+func (u *user) startConsole() (link string, stop func()) {
+	output := filepath.Join(u.home, "link")
 	file, err := os.Create(output)
 	if err != nil {
-		laptop.t.Fatal(err)
+		u.t.Fatal(err)
 	}
 	defer file.Close()
 
-	console := laptop.command("console")
+	console := u.command("console")
 	console.Stdout = file
 	if err := console.Start(); err != nil {
-		laptop.t.Fatal(err)
+		u.t.Fatal(err)
 	}
-	defer console.Wait()
-	defer console.Process.Kill()
-	laptop.awaitFile(output, "\n")
-	link, _ := os.ReadFile(output)
-	linkShows(laptop.t, strings.TrimSpace(string(link)), "/costs", "of 1 GB a month")
+	u.awaitFile(output, "\n")
+	printed, _ := os.ReadFile(output)
+	return strings.TrimSpace(string(printed)), func() {
+		console.Process.Kill()
+		console.Wait()
+	}
 }
 
 func metricsCoverBothPrograms(t *testing.T, address string) {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func tokenLifecycle(u *user) {
@@ -103,4 +105,68 @@ func TestTokens_ConcurrentAndKilledCommandsLoseNothing(t *testing.T) {
 			t.Errorf("%s is not among %v", name, listed)
 		}
 	}
+}
+
+// TestEnvAs_CommandsOnTheHostShowOnlyWhatThePrincipalMaySee tries each shell that epx env --as can leave.
+func TestEnvAs_CommandsOnTheHostShowOnlyWhatThePrincipalMaySee(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"serve", "up"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			if command == "up" {
+				tier.Full(t, "it starts a control plane")
+			}
+			host := newUser(t)
+			host.epx(append([]string{
+				command, "--demo", "--detach", "--public-host=localhost",
+				"--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t),
+			}, host.listen...)...)
+			administrator := host.variables()
+			if origin := administrator["ORIGIN"]; command == "up" {
+				host.epx("import", origin+"/vendor.txt", "--source=list", "--probe-url", origin, "--probe-interval=5s")
+			}
+			host.ready(3)
+			for _, name := range []string{"alice", "bobby"} {
+				host.epx("create", "token", name)
+				host.epx("create", "budget", "of-"+name, "--principal", name, "--limit=1G/day")
+			}
+			host.epx("create", "budget", "of-bobby-too", "--principal=bobby-too", "--limit=1G/day") // It needs attention.
+
+			alice := host.variables("--as=alice")
+			token := "DISCOVERY_TOKEN=" + alice["DISCOVERY_TOKEN"]
+			public := []string{token, "EGRESS_API=" + alice["EGRESS_API"], "EGRESS_PINNED_KEY=" + alice["EGRESS_PINNED_KEY"]}
+			for name, env := range map[string][]string{
+				"only the token":        {token},
+				"the local API":         {token, "EGRESS_API=" + administrator["EGRESS_API"]},
+				"after epx env":         append([]string{"KUBECONFIG=" + administrator["KUBECONFIG"]}, public...),
+				"with a data directory": append([]string{"EPX_DATA_DIR=" + host.dir}, public...),
+			} {
+				t.Run(name, func(t *testing.T) { aliceSeesOnlyHerOwn(host.in(t, env...)) })
+			}
+		})
+	}
+}
+
+func aliceSeesOnlyHerOwn(u *user) {
+	u.awaitText(true, "of-alice", "get", "budgets")
+	for _, line := range []string{"get budgets", "status", "status -o json", "top"} {
+		if r := u.run("", strings.Fields(line)...); r.code != 0 || strings.Contains(r.stdout+r.stderr, "bobby") {
+			u.t.Errorf("epx %s: %+v", line, r)
+		}
+	}
+	for _, line := range []string{
+		"get tokens", "get pools", "logs", "create token carol", "create budget of-bobby --limit=2G/day", "delete budget missing",
+	} {
+		u.expect(3, "DISCOVERY_TOKEN is not the administrator's", strings.Fields(line)...)
+	}
+
+	link, stop := u.startConsole()
+	defer stop()
+	if page := linkShows(u.t, link, "/", "Nothing needs attention"); strings.Contains(page, "bobby") {
+		u.t.Errorf("the console shows %s", page)
+	}
+
+	// These name whom they act as.
+	u.expect(0, "bobby:", "url", "--as=bobby")
+	u.expect(0, "export DISCOVERY_TOKEN=", "env")
 }

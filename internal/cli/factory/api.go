@@ -64,7 +64,7 @@ func (in *Installation) connect(ctx context.Context) (*API, error) {
 	}
 
 	o := client.Options{BaseURL: in.flags.apiURL, Token: givenToken()}
-	dir, up, err := in.Local()
+	dir, up, err := in.local()
 	if err != nil && in.flags.apiURL == "" {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (in *Installation) connect(ctx context.Context) (*API, error) {
 	case in.usesAPIOf(up):
 		found = &API{
 			Where:       fmt.Sprintf("%s (%s in %s)", up.API, dir.Command(), dir),
-			HasKube:     !up.Serves(),
+			HasKube:     !up.Serves() && in.checkAdministrator() == nil,
 			TamperProof: true,
 			DemoSite:    up.Site,
 		}

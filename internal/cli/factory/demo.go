@@ -29,7 +29,7 @@ func DemoOf(up *standalone.Running) *Demo {
 
 // Demo returns nil unless the installation is a running demo.
 func (in *Installation) Demo() *Demo {
-	_, up, _ := in.Local() // The command reports the error if it needs a connection.
+	_, up, _ := in.local() // The command reports the error if it needs a connection.
 	return DemoOf(up)
 }
 

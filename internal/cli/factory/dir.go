@@ -31,8 +31,16 @@ func (in *Installation) ServeDir() (standalone.Dir, error) {
 }
 
 // Local returns the running epx up or epx serve that commands are meant for, or nil if they are
-// meant for a cluster or a run.
+// meant for a cluster or a run. Its files are the administrator's, so a principal gets an error.
 func (in *Installation) Local() (standalone.Dir, *standalone.Running, error) {
+	if err := in.checkAdministrator(); err != nil {
+		return "", nil, err
+	}
+	return in.local()
+}
+
+// local is Local for any token.
+func (in *Installation) local() (standalone.Dir, *standalone.Running, error) {
 	if in.run != nil {
 		return "", nil, nil
 	}
@@ -68,6 +76,9 @@ func (in *Installation) HostDir(inCluster error) (standalone.Dir, error) {
 	if in.flags.namesCluster() || in.flags.dataDir == "" && in.program.Plugin {
 		return "", inCluster
 	}
+	if err := in.checkAdministrator(); err != nil {
+		return "", err
+	}
 
 	dir, err := in.Dir()
 	if err != nil {
@@ -77,7 +88,7 @@ func (in *Installation) HostDir(inCluster error) (standalone.Dir, error) {
 	up, _ := dir.Running()
 	// EGRESS_API outlives the epx up whose epx env has set it.
 	neverUsed := up == nil && !dir.Used()
-	servesElsewhere := up != nil && up.API != in.flags.apiURL
+	servesElsewhere := up != nil && !in.namesAPIOf(up)
 	otherAPI := in.flags.apiURL != "" && (neverUsed || servesElsewhere)
 	if in.flags.dataDir == "" && otherAPI {
 		return "", inCluster
@@ -131,7 +142,7 @@ func (in *Installation) Host() (standalone.Dir, *standalone.Running) {
 // CheckSameAPI returns an error if the API that commands read is not that of up. A change in the
 // data directory would then go to one gateway, and the next list would come from another.
 func (in *Installation) CheckSameAPI(dir standalone.Dir, up *standalone.Running) error {
-	if in.usesAPIOf(up) || up.Public != nil && in.flags.apiURL == up.Public.API {
+	if in.usesAPIOf(up) || in.namesAPIOf(up) {
 		return nil
 	}
 	return exit.Usagef("--data-dir or EPX_DATA_DIR names the %s in %s, but --api or EGRESS_API is not its API, %s; leave one of them out",
@@ -150,20 +161,27 @@ func (in *Installation) LocalPrincipals() []string {
 // LocalConsole returns a link to the console of epx up or epx serve, which is the administrator's. It
 // returns "" if commands use another API or another principal's token.
 func (in *Installation) LocalConsole() string {
-	if _, up := in.Host(); up != nil && !in.ActsAsPrincipal() {
+	if _, up := in.Host(); up != nil {
 		return up.ConsoleLink()
 	}
 	return ""
 }
 
-// ActsAsPrincipal reports whether commands use the epx up or epx serve of this host with another token
-// than its own, as after epx env --as.
-func (in *Installation) ActsAsPrincipal() bool {
-	_, up := in.Host()
-	return up != nil && givenToken() != "" && givenToken() != up.Token
+// SiteCAFiles returns the files in which the epx up or epx serve that commands are meant for may have
+// certificates of sites. Those are no secret from a principal.
+func (in *Installation) SiteCAFiles() []string {
+	if dir, up, _ := in.local(); up != nil {
+		return []string{dir.DemoCertificate(), dir.SiteCA()}
+	}
+	return nil
 }
 
 // usesAPIOf reports whether up is running, and --api names no other API.
 func (in *Installation) usesAPIOf(up *standalone.Running) bool {
 	return up != nil && (in.flags.apiURL == "" || in.flags.apiURL == up.API)
+}
+
+// namesAPIOf reports whether --api is the local or the public address of up.
+func (in *Installation) namesAPIOf(up *standalone.Running) bool {
+	return in.flags.apiURL == up.API || up.Public != nil && in.flags.apiURL == up.Public.API
 }

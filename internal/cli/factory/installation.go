@@ -21,6 +21,7 @@ import (
 //	epx serve          yes  Sites and Budgets  no    yes
 //	epx run            yes  Sites and Budgets  no    no
 //	only an API's URL  yes  Sites and Budgets  no    no
+//	a host's principal yes  Sites and Budgets  no    no
 //
 // It is safe for concurrent use, and never changes what it refers to. Methods such as Pin return
 // another Installation.
@@ -29,6 +30,8 @@ type Installation struct {
 	flags   globalFlags
 	// pinned, unless it is empty, is the data directory to use whatever the environment says.
 	pinned standalone.Dir
+	// ignoresToken says that DISCOVERY_TOKEN does not limit the access to this host.
+	ignoresToken bool
 	// run, unless it is nil, is the epx run to use whatever the environment says.
 	run      *runrecord.Run
 	fakeKube kube.Client
@@ -43,12 +46,15 @@ type Installation struct {
 
 // derive returns a copy without connections.
 func (in *Installation) derive() *Installation {
-	return &Installation{program: in.program, flags: in.flags, pinned: in.pinned, run: in.run, fakeKube: in.fakeKube}
+	return &Installation{
+		program: in.program, flags: in.flags, pinned: in.pinned, ignoresToken: in.ignoresToken,
+		run: in.run, fakeKube: in.fakeKube,
+	}
 }
 
 // Pin returns the epx up or epx serve of dir, whatever the flags and the environment say.
 func (in *Installation) Pin(dir standalone.Dir) *Installation {
-	pinned := in.derive()
+	pinned := in.AsAdministrator()
 	pinned.pinned = dir
 	pinned.flags.apiURL = ""
 	pinned.flags.kubeconfig = ""

@@ -120,6 +120,9 @@ func (c *API) Kube(ctx context.Context) (kube.Client, string, error) {
 	if c.HasKube {
 		return c.installation.Kube(ctx)
 	}
+	if err := c.installation.checkAdministrator(); err != nil {
+		return nil, "", err
+	}
 	if _, up, _ := c.installation.Local(); up != nil && up.Serves() {
 		return nil, "", servedError(up)
 	}

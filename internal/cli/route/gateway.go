@@ -114,7 +114,7 @@ func apiAs(ctx context.Context, in *factory.Installation, name string) (*factory
 		return in.API(ctx)
 	}
 
-	stored, err := principals.Open(in)
+	stored, err := principals.Open(in.AsAdministrator())
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ type Store struct {
 	Namespace string
 
 	dir standalone.Dir
-	// own connects with the administrator's token, whatever the environment has.
+	// own connects to the local API, whatever the environment has.
 	own  *factory.Installation
 	wait time.Duration
 }

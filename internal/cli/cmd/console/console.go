@@ -76,7 +76,7 @@ func (o *Options) serve(ctx context.Context, listen netip.AddrPort) error {
 		defer follower.Close() //nolint:errcheck // only read
 		settings.Run = &console.Run{HasEnded: run.Ended, Await: follower.Await}
 	}
-	if api.HasKube && !o.Installation.ActsAsPrincipal() { // The host's kubeconfig is the administrator's.
+	if api.HasKube {
 		if settings.Kube, settings.HomeNamespace, err = api.Kube(ctx); err != nil {
 			return err
 		}

@@ -223,12 +223,10 @@ func (d *doctor) siteRoots() *x509.CertPool {
 		roots = x509.NewCertPool()
 	}
 
-	if dir, up, _ := d.Installation.Local(); up != nil {
-		for _, path := range []string{dir.DemoCertificate(), dir.SiteCA()} {
-			// Without these files of the data directory, the requests fail and say why.
-			certificates, _ := os.ReadFile(path)
-			roots.AppendCertsFromPEM(certificates)
-		}
+	for _, path := range d.Installation.SiteCAFiles() {
+		// Without these files of the data directory, the requests fail and say why.
+		certificates, _ := os.ReadFile(path)
+		roots.AppendCertsFromPEM(certificates)
 	}
 	return roots
 }
