@@ -59,6 +59,9 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 	b.checkQuiet()
 	b.visitOtherLocalServer()
 	b.returnFromBookmark("/sites/shop.example", "/item/")
+	if advice, want := b.awaitValue("offline.textContent", "epx console"), fmt.Sprint("epx console --run=", run.Process.Pid); !strings.Contains(advice, want) {
+		t.Errorf("the advice %q lacks %q", advice, want)
+	}
 
 	pageSize.Store(1e6)
 	b.awaitText("#ending", "The run has ended budget spent")
@@ -69,6 +72,13 @@ func TestConsole_ShowsTheCrawlOfARun(t *testing.T) {
 	}
 	if err := run.Wait(); run.ProcessState.ExitCode() != exit.BudgetSpent {
 		t.Errorf("epx run has ended with %v", err)
+	}
+
+	// The console has stopped, so no other page could load.
+	b.awaitValue("navigation.addEventListener('navigate', (e) => { window.left = e.destination.url; e.preventDefault() })", "undefined")
+	b.awaitValue("document.querySelectorAll('a, main button').forEach((e) => e.click())", "undefined")
+	if left, err := b.eval("window.left ?? ''"); left != "" || err != nil {
+		t.Errorf("a click has left the summary for %s (%v)", left, err)
 	}
 }
 

@@ -62,6 +62,23 @@ func TestConsole_OfServe(t *testing.T) {
 	b.awaitText("#offline", "Run epx console for a new link.")
 }
 
+func TestConsole_KeepsAPastedPasswordOutOfTheAddress(t *testing.T) {
+	needsChromium(t)
+	w := newHost(t)
+	b := w.browse(w.serve())
+	b.visit("/proxies")
+	b.awaitText("#proxies", "All 3")
+	address := b.awaitText("#proxies .name .mono", ":")
+
+	b.awaitValue("window.seen = [], navigation.addEventListener('currententrychange', () => seen.push(location.href))", "undefined")
+	b.awaitValue(fmt.Sprintf("(field => (field.value = %q, field.dispatchEvent(new Event('input', { bubbles: true }))))(search.q)", address+":user:SECRET"), "true")
+	if seen := b.awaitValue("seen + main.innerHTML", "?q="); strings.Contains(seen, "SECRET") {
+		t.Fatalf("the password is in %.300s", seen)
+	}
+	b.awaitText("#proxies", "All 1")
+	b.awaitValue("new URL(location).searchParams.get('q')", address)
+}
+
 // unbanHeldBackExits crawls the demo's shop until it has rejected every exit.
 func (b *browser) unbanHeldBackExits() {
 	for page := 0; b.fetch(fmt.Sprint(b.env["ORIGIN"], "/shop/", page), "inspect", "wait=2") != ""; page++ {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,6 +38,17 @@ func (f *Factory) AddRunFlag(cmd *cobra.Command, byDefault RunDefault) {
 		"use your running epx run; --run=PID chooses one of several").NoOptDefVal = withoutPID
 	cmd.Args = cobra.MatchAll(c.rejectSeparatePID, cmd.Args)
 	cmd.RunE = c.execute
+}
+
+// CommandsWithRunFlag returns the commands below parent that accept --run, such as "epx status".
+func CommandsWithRunFlag(parent *cobra.Command) (commands []string) {
+	for _, cmd := range parent.Commands() {
+		if cmd.Flags().Lookup("run") != nil {
+			commands = append(commands, "epx"+strings.TrimPrefix(cmd.CommandPath(), cmd.Root().DisplayName()))
+		}
+		commands = append(commands, CommandsWithRunFlag(cmd)...)
+	}
+	return commands
 }
 
 // runCommand is a command with the flag --run.

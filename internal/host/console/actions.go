@@ -43,7 +43,7 @@ func (c *Console) action(do act) http.HandlerFunc {
 			http.Error(w, r.PathValue("name")+" no longer exists.", http.StatusUnprocessableEntity)
 		case errors.As(err, new(*url.Error)), errors.Is(err, context.DeadlineExceeded):
 			http.Error(w,
-				"The server did not respond, so the change may not have been made. Run epx doctor to find the cause.",
+				"The server did not respond, so the change may not have been made. Run "+c.diagnoser()+" to find the cause.",
 				http.StatusBadGateway)
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusUnprocessableEntity)

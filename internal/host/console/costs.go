@@ -155,10 +155,8 @@ func costsPage(v *view) any {
 	during := chosen(periods(), func(p period) bool { return p.Name == v.Query.Get("period") })
 	by := chosen(breakdowns(), func(b breakdown) bool { return string(b.By) == v.Query.Get("by") })
 	b := fromAPI(v, v.c.feeds.bills[billKey{during.Name, by.By}])
-	search := strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
-	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r *costRow) bool {
-		return !strings.Contains(strings.ToLower(r.Key), search)
-	})
+	search := nameSearchOf(v)
+	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r *costRow) bool { return !search.matches(r.Key) })
 	return map[string]any{
 		"Periods": periods(), "Period": during, "Since": during.since(time.Now()),
 		"Breakdowns": breakdowns(), "Breakdown": by,

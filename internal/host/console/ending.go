@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/runrecord"
@@ -23,6 +24,24 @@ type Run struct {
 	HasEnded func() bool
 	// Await blocks until the run has its summary, or until the context ends.
 	Await func(context.Context) runrecord.Ending
+	// Flag is what Commands, such as "epx status", need to reach the run. It begins with a space.
+	Flag     string
+	Commands []string
+}
+
+// addFlag makes the commands that a page advises reach the run, whichever package has worded them.
+// r can be nil.
+func (r *Run) addFlag(page string) string {
+	if r == nil {
+		return page
+	}
+
+	var pairs []string
+	for _, command := range r.Commands {
+		// The first pair skips a command that has the flag already.
+		pairs = append(pairs, command+r.Flag, command+r.Flag, command, command+r.Flag)
+	}
+	return strings.NewReplacer(pairs...).Replace(page)
 }
 
 // runEnding passes the summary of a run to the open pages. Each of them keeps a request waiting for it,
@@ -64,7 +83,7 @@ func (c *Console) awaitEnding(w http.ResponseWriter, r *http.Request) {
 	_, _ = connection.SetReadDeadline(time.Time{}), connection.SetWriteDeadline(time.Time{})
 	select {
 	case <-c.ending.known:
-		render(w, http.StatusOK, "ending", &view{Data: c.ending.summary})
+		render(w, http.StatusOK, "ending", &view{Data: c.ending.summary}, nil)
 	case <-r.Context().Done():
 	}
 }

@@ -20,6 +20,7 @@ const pingTimeout = 3 * time.Second
 // feeds are everything that the pages show.
 type feeds struct {
 	ping      *feed[struct{}]
+	status    *feed[client.Status]
 	attention *feed[[]attention.Item]
 	proxies   *feed[[]client.Proxy]
 	// groups is derived from proxies.
@@ -36,6 +37,8 @@ type feeds struct {
 	// usage is by window.Name.
 	usage map[string]usageFeeds
 	bills map[billKey]*feed[bill]
+	// principalsDay is the bill of the last 24 hours by principal.
+	principalsDay *feed[bill]
 
 	budgets   *feed[[]budgetRow]
 	pools     *feed[[]v1alpha1.ProxyPool]
@@ -51,6 +54,7 @@ func (c *Console) newFeeds() feeds {
 	api := c.o.API
 	f := feeds{
 		ping:      &feed[struct{}]{fetch: c.ping},
+		status:    &feed[client.Status]{leastPause: maxPause, fetch: api.Status},
 		attention: &feed[[]attention.Item]{leastPause: attentionPause, fetch: c.o.Attention},
 		proxies: &feed[[]client.Proxy]{what: "proxies", fetch: func(ctx context.Context) ([]client.Proxy, error) {
 			return collect(api.Proxies(ctx, client.ListOptions{Namespace: c.o.Namespace, PageSize: 1000}), nil)
@@ -106,6 +110,7 @@ func (c *Console) newFeeds() feeds {
 			f.bills[billKey{p.Name, b.By}] = c.billFeed(p, b.By)
 		}
 	}
+	f.principalsDay = c.billFeed(lastDay(), client.UsageByPrincipal)
 	return f
 }
 

@@ -51,7 +51,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodGet && r.URL.Path == "/login":
 		c.login(w, r)
 	case !c.signedIn(r):
-		render(w, http.StatusUnauthorized, "signin", nil)
+		render(w, http.StatusUnauthorized, "signin", nil, c.o.Run)
 	case !reads && c.o.ReadOnly:
 		http.Error(w, "This console is read-only.", http.StatusForbidden)
 	case !reads && !equal(r.Header.Get("X-CSRF-Token"), c.csrf):
@@ -75,7 +75,7 @@ func (c *Console) ownHost(r *http.Request) bool {
 
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	if !c.links.redeem(r.URL.Query().Get("code")) {
-		render(w, http.StatusUnauthorized, "signin", nil)
+		render(w, http.StatusUnauthorized, "signin", nil, c.o.Run)
 		return
 	}
 	// Strict would drop the cookie from the redirect if the link was clicked on another site. No

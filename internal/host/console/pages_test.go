@@ -376,3 +376,14 @@ func TestFailingEntry_ShowsItsAddressAndCause(t *testing.T) {
 		x.shows(path, "Unhealthy", "dead.proxies.test:3128", "connection refused")
 	}
 }
+
+func TestPages_ShowTheRemedyAtTheEndOfALongMessage(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	message := strings.Repeat("cause ", 80) + "and its remedy"
+	x.populate(message)
+	x.open(nil)
+
+	x.shows("/pools", "Broken: "+message, "QuotaExceeded "+message)
+	x.shows("/costs", "Broken: "+message)
+}

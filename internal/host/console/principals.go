@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -13,9 +15,33 @@ type principalRow struct {
 	Leases, Sessions, Proxies int
 }
 
+const day = 24 * time.Hour
+
+// lastDay is the period of the longest window.
+func lastDay() period {
+	return period{since: func(now time.Time) time.Time { return now.Add(-day) }, pause: periods()[0].pause}
+}
+
+// trafficByPrincipal takes a whole day from the usage that Costs bills, which outlasts a restart.
+// That has only whole hours, so it cannot serve the shorter windows.
+func trafficByPrincipal(v *view) map[string]client.Usage {
+	if v.Window.length < day {
+		return fromAPI(v, v.usage().byPrincipal)
+	}
+
+	v.Covers = v.Window.covers(time.Time{})
+	traffic := map[string]client.Usage{}
+	for _, row := range fromAPI(v, v.c.feeds.principalsDay).rows {
+		if row.Key != usage.Idle && row.Key != usage.Probes {
+			traffic[row.Key] = row.Usage
+		}
+	}
+	return traffic
+}
+
 func principalsPage(v *view) any {
 	rows := map[string]*principalRow{}
-	for principal, u := range fromAPI(v, v.usage().byPrincipal) {
+	for principal, u := range trafficByPrincipal(v) {
 		rows[principal] = &principalRow{Usage: u}
 	}
 

@@ -184,18 +184,18 @@ func sortSites(rows []*siteRow, order string) {
 }
 
 func sitesPage(v *view) any {
-	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
-	rows := slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) })
+	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), nameSearchOf(v)
+	rows := slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !search.matches(r.Key) })
 	sortSites(rows, v.Query.Get("sort"))
 	page := pageOf(v, "page", rows, 25)
 	s.exits.count(page.Rows)
 	cooldowns := s.cooldownsWhere(func(target string) bool {
-		return strings.Contains(target, search) || policy.Target{Host: search}.CoveredBy(target)
+		return search.matches(target) || policy.Target{Host: search.host}.CoveredBy(target)
 	})
 
 	var blocked []client.BlockedGroup
 	for _, g := range fromAPI(v, v.c.feeds.blocked) {
-		if strings.Contains(g.Target, search) {
+		if search.matches(g.Target) {
 			blocked = append(blocked, g)
 		}
 	}

@@ -1,14 +1,15 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"html/template"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,6 +36,15 @@ func windows() []window {
 	}
 }
 
+// covers describes the time that w has traffic for. The operator keeps that only in memory, so
+// there is none from before it started, which is the zero time if it is unknown.
+func (w window) covers(started time.Time) string {
+	if time.Since(started) < w.length {
+		return "since the start at " + started.Local().Format("15:04")
+	}
+	return "in the last " + w.Label
+}
+
 // view is one request for a page. Templates get it, with what the page function returned in Data.
 type view struct {
 	c *Console
@@ -42,15 +52,19 @@ type view struct {
 	// deadline ends the wait for feeds.
 	deadline time.Time
 
-	Section, Title  string
-	Query           url.Values
-	Window          window
+	Section, Title string
+	Query          url.Values
+	Window         window
+	// Covers says which time the traffic of the Window is from.
+	Covers          string
 	Namespace, CSRF string
 	// CanAct says that actions are allowed, and CanEdit that they can also change Kubernetes objects.
 	CanAct, CanEdit bool
 	// Down is why the operator cannot be used, and LastSeen when it last could.
 	Down     error
 	LastSeen time.Time
+	// Diagnoser is the command that finds the cause of Down.
+	Diagnoser string
 	// Notices name the feeds that failed. Loading says that one has no value yet.
 	Notices []string
 	Loading bool
@@ -75,6 +89,10 @@ func (c *Console) page(name, section string, data func(*view) any) http.HandlerF
 			Namespace: c.o.Namespace, CSRF: c.csrf, CanAct: !c.o.ReadOnly,
 			CanEdit: !c.o.ReadOnly && c.o.Kube != nil, HasCluster: c.o.Kube != nil,
 		}
+		if search := searchOf(v.Query.Get("q")); search != v.Query.Get("q") {
+			http.Redirect(w, r, v.With("q", search), http.StatusSeeOther) //nolint:gosec // the path is this page's
+			return
+		}
 		for _, w := range windows() {
 			if w.Name == v.Query.Get("window") {
 				v.Window = w
@@ -82,12 +100,13 @@ func (c *Console) page(name, section string, data func(*view) any) http.HandlerF
 		}
 
 		ping := peek(v, c.feeds.ping)
-		v.Down, v.LastSeen = ping.err, ping.at
+		v.Down, v.LastSeen, v.Diagnoser = ping.err, ping.at, c.diagnoser()
 		if v.Down != nil && v.FollowsRun() && c.o.Run.HasEnded() { // Its summary is on its way.
 			v.Down = nil
 		}
+		v.Covers = v.Window.covers(peek(v, c.feeds.status).value.LeadingSince)
 		v.Data = data(v)
-		render(w, http.StatusOK, name, v)
+		render(w, http.StatusOK, name, v, c.o.Run)
 	}
 }
 
@@ -143,6 +162,14 @@ func (v *view) IsRun() bool { return v.c.o.Advice.Kind == diagnosis.Run }
 // FollowsRun reports whether the page can wait for the summary of a run.
 func (v *view) FollowsRun() bool { return v.c.o.Run != nil }
 
+// diagnoser returns the command that says why the operator does not respond.
+func (c *Console) diagnoser() string {
+	if c.o.Run != nil {
+		return "epx status" + c.o.Run.Flag
+	}
+	return "epx doctor"
+}
+
 // TokenRejected reports whether the operator responds, but no longer accepts the console's token.
 func (v *view) TokenRejected() bool { return errors.Is(v.Down, client.ErrUnauthorized) }
 
@@ -188,13 +215,14 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(functions()).ParseFS(files, "templates/*.html"))
 })
 
-func render(w http.ResponseWriter, status int, name string, v *view) {
-	var page bytes.Buffer
+// render writes a page. run is the epx run that its advice is about, or nil.
+func render(w http.ResponseWriter, status int, name string, v *view, run *Run) {
+	var page strings.Builder
 	if err := templates().ExecuteTemplate(&page, name+".html", v); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = page.WriteTo(w)
+	_, _ = io.WriteString(w, run.addFlag(page.String()))
 }

@@ -25,8 +25,8 @@ var countryCodes = sync.OnceValue(func() map[string]string {
 			code := string([]rune{first, second})
 			region, err := language.ParseRegion(code)
 			if err == nil && region.IsCountry() && region.Canonicalize() == region && names.Name(region) != "" {
-				codes[slug(names.Name(region))] = code
-				codes[slug(region.ISO3())] = code
+				codes[Slug(names.Name(region))] = code
+				codes[Slug(region.ISO3())] = code
 			}
 		}
 	}
@@ -35,7 +35,7 @@ var countryCodes = sync.OnceValue(func() map[string]string {
 
 // CountryCode returns the lower-case two-letter code for a country's English name or three-letter
 // code, or "" for other text.
-func CountryCode(name string) string { return countryCodes()[slug(name)] }
+func CountryCode(name string) string { return countryCodes()[Slug(name)] }
 
 // ParseCountry is CountryCode, but also accepts a two-letter code in any case.
 func ParseCountry(text string) string {

@@ -141,9 +141,9 @@ func CheckCredentials(scheme, username, password string) error {
 var unaccented = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł",
 	"l", "đ", "d", "ð", "d", "þ", "th", "ı", "i")
 
-// slug turns text into a label value, such as "São Paulo" into "sao-paulo". It is empty for text
+// Slug turns text into a label value, such as "São Paulo" into "sao-paulo". It is empty for text
 // without Latin letters or digits.
-func slug(text string) string {
+func Slug(text string) string {
 	text = strings.ToLower(text)
 	if !isASCII(text) {
 		text = unaccented.Replace(norm.NFD.String(text))

@@ -56,7 +56,7 @@ func (r *record) set(c column, value string) {
 }
 
 func (r *record) setAttribute(key, value string) {
-	if key, value = slug(key), slug(value); key == "" || value == "" {
+	if key, value = Slug(key), Slug(value); key == "" || value == "" {
 		return
 	}
 	if r.attributes == nil {

@@ -21,6 +21,8 @@ type Options struct {
 	*factory.Factory
 	listen   cmdline.Address
 	readOnly bool
+	// takeRunFlag has the commands that accept --run.
+	takeRunFlag []string
 }
 
 // New returns the command epx console.
@@ -38,7 +40,10 @@ command serves one with your permissions until you stop it or the run ends.`,
   epx console --run
   epx console --context production --read-only`,
 		Args: cmdline.NoArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.takeRunFlag = factory.CommandsWithRunFlag(cmd.Root())
+			return run(cmd.Context(), o)
+		},
 	}
 
 	cmd.Flags().Var(&o.listen, "listen", "address of the console; port 0 picks one (default 127.0.0.1:0)")
@@ -74,7 +79,10 @@ func (o *Options) serve(ctx context.Context, listen netip.AddrPort) error {
 			return err
 		}
 		defer follower.Close() //nolint:errcheck // only read
-		settings.Run = &console.Run{HasEnded: run.Ended, Await: follower.Await}
+		settings.Run = &console.Run{
+			HasEnded: run.Ended, Await: follower.Await,
+			Flag: o.Installation.RunFlag(), Commands: o.takeRunFlag,
+		}
 	}
 	if api.HasKube {
 		if settings.Kube, settings.HomeNamespace, err = api.Kube(ctx); err != nil {

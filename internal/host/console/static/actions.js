@@ -11,10 +11,11 @@ function toast(text, tone) {
 }
 
 async function post(url, body) {
+  const advice = element('offline').querySelector('span').textContent;
   const response = await fetch(url, { method: 'POST', body, headers: { 'X-CSRF-Token': document.body.dataset.csrf } }).catch(() => {
-    throw new Error('The console has stopped. Run epx console for a new link.');
+    throw new Error(`The console has stopped. ${advice}`);
   });
-  if (response.status === 401) throw new Error('The console has restarted. Run epx console for a new link.');
+  if (response.status === 401) throw new Error(`The console has restarted. ${advice}`);
   const text = await response.text();
   if (!response.ok) throw new Error(text);
   return text;

@@ -5,6 +5,8 @@ let latest = 0;
 let lastData = new Date();
 // Says that this page will get no more data.
 let isOver = false;
+// The address with what the user has just typed. It can have a password, so only the server's version of it enters the history.
+let typed = null;
 
 // Makes node look like fresh. Children are matched by ID if they have one, and otherwise in order.
 function patch(node, fresh) {
@@ -41,17 +43,22 @@ function showOffline(cause) {
   banner.hidden = false;
 }
 
-// Returns the text of a response, or else its status, which is 0 if there is no response.
-const load = (url, options) => fetch(url, options).then((response) => (response.ok ? response.text() : response.status)).catch(() => 0);
+// Returns the status and the last URL of a response, and its HTML if it is no error. Without a response, the result is empty.
+const load = (address, options) =>
+  fetch(address, options)
+    .then(async (response) => ({ status: response.status, url: response.url, html: response.ok && (await response.text()) }))
+    .catch(() => ({}));
 
 export async function refresh() {
   const request = ++latest;
-  const html = await load(location.href, { signal: AbortSignal.timeout(10_000) });
+  const { status, url, html } = await load(typed ?? location.href, { signal: AbortSignal.timeout(10_000) });
   if (request !== latest || isOver) return;
-  if (typeof html !== 'string') {
-    isOver = html === 401; // Only a new process does not know the cookie.
+  if (!html) {
+    isOver = status === 401; // Only a new process does not know the cookie.
     return showOffline(isOver ? 'The console has restarted.' : 'The console has stopped.');
   }
+  if (typed) history.replaceState(null, '', url);
+  typed = null;
   document.getElementById('offline').hidden = true;
   lastData = new Date();
   const fresh = new DOMParser().parseFromString(html, 'text/html');
@@ -67,7 +74,7 @@ function apply(form) {
     if (value) url.searchParams.set(name, value);
     else url.searchParams.delete(name);
   }
-  history.replaceState(null, '', url);
+  typed = url;
   refresh();
 }
 
@@ -82,9 +89,10 @@ for (const type of ['input', 'submit']) {
 
 // Tabs and sort headers keep the focus too. They are ordinary links when opened in another tab.
 addEventListener('click', (event) => {
-  const link = event.target.closest('.tabs a, th a');
+  const link = event.target.closest(':is(.tabs, th) a[href]');
   if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
   event.preventDefault();
+  typed = null;
   history.replaceState(null, '', link.href);
   refresh();
 });
@@ -99,14 +107,16 @@ async function awaitEnding() {
   // A page that the user has left may stay in the browser's cache, and would keep its connection.
   const leaving = new AbortController();
   addEventListener('pagehide', () => leaving.abort(), { once: true });
-  const html = await load(`${document.body.dataset.home}/ending`, { signal: leaving.signal });
-  if (typeof html !== 'string') return;
+  const { html } = await load(`${document.body.dataset.home}/ending`, { signal: leaving.signal });
+  if (!html) return;
 
   isOver = true;
   showOffline('The page below is from before the end.');
   document.getElementById('offline').before(new DOMParser().parseFromString(html, 'text/html').getElementById('ending'));
   document.getElementById('down')?.remove();
-  document.getElementById('nav').inert = true;
+  // No other page can load any more, and the browser would drop this one for its error page.
+  for (const link of document.querySelectorAll('a[href]')) link.removeAttribute('href');
+  for (const control of document.querySelectorAll('main :is(button, input, select)')) control.disabled = true;
   scrollTo(0, 0);
 }
 
