@@ -97,6 +97,11 @@ type ProxyFinding struct {
 	// false certificate for a site) or rotating (each connection gets a new address, although the
 	// proxy is not declared as rotating). Later releases may add values.
 	Trait string `json:"trait"`
+	// Tries counts the recent tries of a flaky proxy, and Failures those that have failed.
+	Tries    int `json:"tries,omitempty"`
+	Failures int `json:"failures,omitempty"`
+	// LastError names the last of those failures, such as "status 502" or "no response".
+	LastError string `json:"lastError,omitempty"`
 }
 
 // SiteStatus is the gateways' report on sites that are failing or blocking requests, and on unusual

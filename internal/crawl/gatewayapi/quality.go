@@ -9,6 +9,12 @@ type ProxyFinding struct {
 	// Proxy is namespace/name.
 	Proxy string     `json:"proxy"`
 	Trait ProxyTrait `json:"trait"`
+	// Tries counts the recent tries of a Flaky proxy, and Failures those that have failed.
+	Tries    int `json:"tries,omitzero"`
+	Failures int `json:"failures,omitzero"`
+	// LastError names the last of those failures in the gateway's own words, such as "status 502". It
+	// quotes nothing, because a proxy's response can hold a password or another principal's URL.
+	LastError string `json:"lastError,omitzero"`
 }
 
 // ProxyTrait is how a proxy differs from a good proxy with a fixed address.

@@ -8,9 +8,14 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestFlaky_FailedConnectionsOfTheOnlyProxyAreNotBlamedOnTheSite(t *testing.T) {
@@ -191,5 +196,33 @@ func TestRotation_IDsAreRenewedBeforeALimitPerAddress(t *testing.T) {
 
 	if rejected := len(w.seen()) - 60; rejected > 6 {
 		t.Errorf("the site has rejected %d requests", rejected)
+	}
+}
+
+func TestFlaky_AProxyThatFailsEveryRequestIsReportedWithItsError(t *testing.T) {
+	t.Parallel()
+	for _, scheme := range []string{"https", "http"} {
+		t.Run(scheme, func(t *testing.T) {
+			w := newWeb(t, echoExit)
+			w.addExits("broken", "good")
+			w.intercept("broken", func(_ int, conn net.Conn) bool {
+				refuseWith(http.StatusBadGateway)(conn)
+				return true
+			})
+
+			client, pages := w.startInspector().crawler(""), 0
+			want := regexp.MustCompile(`^1 proxy is flaky: \S+ \(ns/broken, (\d+) of (\d+) recent tries failed, last error: status 502\)$`)
+			eventually.Succeeds(t, "the line about the proxy", func() error {
+				pages++
+				w.want("the exit", client.get(fmt.Sprint(scheme, "://shop.test/", pages)).body, "good")
+				status, err := w.client.SiteStatus(t.Context())
+				w.must(err)
+				line := strings.Join(diagnosis.Proxies(status.ProxyFindings, strings.Clone), "\n")
+				if counts := want.FindStringSubmatch(line); counts == nil || counts[1] != counts[2] {
+					return fmt.Errorf("got %q", line)
+				}
+				return nil
+			})
+		})
 	}
 }

@@ -15,6 +15,13 @@ import (
 
 // proxyFinding is a validated gatewayapi.ProxyFinding.
 type proxyFinding struct {
+	proxyTrait
+	tries, failures int
+	lastError       string
+}
+
+// proxyTrait is the key by which the findings of several gateways are merged.
+type proxyTrait struct {
 	proxy types.NamespacedName
 	trait string
 }
@@ -26,7 +33,11 @@ func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 	for _, f := range firstOf(r.ProxyFindings, gatewayapi.MaxProxyFindings) {
 		key, ok := parseObjectKey(f.Proxy)
 		if ok && len(f.Proxy) <= maxNameBytes && isWord(string(f.Trait)) {
-			findings = append(findings, proxyFinding{proxy: key, trait: string(f.Trait)})
+			tries := min(max(f.Tries, 0), maxReportedCount)
+			findings = append(findings, proxyFinding{
+				proxyTrait: proxyTrait{proxy: key, trait: string(f.Trait)},
+				tries:      tries, failures: min(max(f.Failures, 0), tries), lastError: clipped(f.LastError, maxWordBytes),
+			})
 		}
 	}
 	return findings
@@ -35,7 +46,7 @@ func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 // aboutProxies merges what the gateways have found about the proxies that principal may see, and
 // sorts the result by Trait, such as slow or flaky.
 func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, now time.Time) []client.ProxyFinding {
-	merged := map[proxyFinding]client.ProxyFinding{}
+	merged := map[proxyTrait]client.ProxyFinding{}
 	for _, r := range t.current(now) {
 		for _, f := range r.proxies {
 			p := proxies.Get(f.proxy)
@@ -43,11 +54,15 @@ func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, 
 				continue
 			}
 
-			view := client.ProxyFinding{Namespace: p.Key.Namespace, Name: p.Key.Name, Trait: f.trait}
+			others := merged[f.proxyTrait]
+			view := client.ProxyFinding{
+				Namespace: p.Key.Namespace, Name: p.Key.Name, Trait: f.trait,
+				Tries: others.Tries + f.tries, Failures: others.Failures + f.failures, LastError: cmp.Or(f.lastError, others.LastError),
+			}
 			if p.Endpoint.Host != "" {
 				view.Address = p.Endpoint.Address()
 			}
-			merged[f] = view
+			merged[f.proxyTrait] = view
 		}
 	}
 

@@ -64,6 +64,7 @@ func functions() template.FuncMap {
 		"clip":        clip,
 		"clipLong":    func(text string) string { return clipTo(text, maxLongText) },
 		"words":       func(name string) string { return strings.ReplaceAll(name, "_", " ") },
+		"failures":    diagnosis.ProxyFailures,
 		"trait":       diagnosis.ProxyTrait,
 		"lower":       strings.ToLower,
 		"windows":     windows,

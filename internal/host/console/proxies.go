@@ -58,7 +58,7 @@ type proxyRow struct {
 	Cooldowns []client.Cooldown
 	HeldBack  []heldBack
 	// Traits are what the gateways have found, such as flaky.
-	Traits []string
+	Traits []client.ProxyFinding
 }
 
 func proxyRows(v *view) []*proxyRow {
@@ -69,10 +69,10 @@ func proxyRows(v *view) []*proxyRow {
 		cooldowns[key] = append(cooldowns[key], cd)
 	}
 
-	traits := map[string][]string{}
+	traits := map[string][]client.ProxyFinding{}
 	for _, f := range peek(v, v.c.feeds.proxyFindings).value {
 		key := f.Namespace + "/" + f.Name
-		traits[key] = append(traits[key], f.Trait)
+		traits[key] = append(traits[key], f)
 	}
 
 	rows, held := make([]*proxyRow, len(proxies)), peek(v, v.c.feeds.troubled).value.heldBack

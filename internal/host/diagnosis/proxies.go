@@ -63,11 +63,24 @@ func ProxyTrait(trait string) string {
 // proxyName begins with the address, because the name of a listed proxy is a hash that its list
 // does not contain.
 func proxyName(f client.ProxyFinding, shorten func(string) string) string {
-	name := shorten(f.Namespace + "/" + f.Name)
-	if f.Address == "" {
+	name, failures := shorten(f.Namespace+"/"+f.Name), ProxyFailures(f)
+	switch {
+	case f.Address == "" && failures == "":
 		return name
+	case f.Address == "":
+		return name + " (" + failures + ")"
+	case failures == "":
+		return f.Address + " (" + name + ")"
 	}
-	return f.Address + " (" + name + ")"
+	return f.Address + " (" + name + ", " + failures + ")"
+}
+
+// ProxyFailures counts the failed tries of a finding, and names the last error. It is empty if f has none.
+func ProxyFailures(f client.ProxyFinding) string {
+	if f.Failures == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d recent tries failed, last error: %s", f.Failures, f.Tries, f.LastError)
 }
 
 // ProxyAddress returns the host and port that clients connect to, or "" while the proxy has none.

@@ -2,6 +2,7 @@ package exits
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -47,6 +48,14 @@ type setback struct {
 	step quality.Step
 	// isOrdinary says that the failure is within the usual failure rate of the proxy's group.
 	isOrdinary bool
+}
+
+// describe returns a gatewayapi.ProxyFinding.LastError.
+func (s setback) describe() string {
+	if s.try.status != 0 && s.step != quality.Receiving {
+		return "status " + strconv.Itoa(s.try.status)
+	}
+	return s.step.Failure()
 }
 
 func (h *history) addSetback(s setback) {
@@ -120,7 +129,7 @@ func (r *recorder) settleSetbacks() {
 			performance.Group(&s.try.subject, r.now).AddFailure(s.step)
 		}
 		s.try.countAsFailed()
-		performance.Blame(&s.try.subject, r.now)
+		performance.Blame(&s.try.subject, s.describe(), r.now)
 	}
 	req.setbacks = nil
 }

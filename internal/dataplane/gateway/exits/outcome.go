@@ -29,6 +29,8 @@ type Outcome struct {
 	MayBeChance bool
 	// Step is how far the try has got.
 	Step quality.Step
+	// Status is the HTTP status of the response, which can be the proxy's refusal of a tunnel, or 0.
+	Status int
 	// Sign is the kind of the try's failure, if it has one.
 	Sign site.Sign
 	// MayBeDeadLink says that the failure or the response may be how the proxy reports a host that
@@ -99,6 +101,7 @@ func (t *Try) Report(o *Outcome) Findings {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
 
+	t.status = o.Status
 	r := recorder{m: t.m, t: t, outcome: *o, now: t.m.o.Clock.Now()}
 	r.record()
 

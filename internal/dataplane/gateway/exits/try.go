@@ -62,6 +62,8 @@ type Try struct {
 	admission     admission
 	// forbiddenBelow says that the site has already forbidden the request's URL through a lower tier.
 	forbiddenBelow bool
+	// status is that of the try's Outcome.
+	status int
 	// blame is that of the try's Conclusion.
 	blame Blame
 	// suspicion is nil unless the try has ended with a Conclusion that suspects its exit.

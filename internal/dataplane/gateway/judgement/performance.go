@@ -158,9 +158,9 @@ func (p *Performance) Failed(sub *Subject, step quality.Step, now time.Time) (or
 }
 
 // Blame counts a failure against the proxy of sub, because a later try has shown that neither the
-// site nor the URL was the cause.
-func (p *Performance) Blame(sub *Subject, now time.Time) {
-	sub.Proxy.quality.Failed(now)
+// site nor the URL was the cause. lastError is as in gatewayapi.ProxyFinding.
+func (p *Performance) Blame(sub *Subject, lastError string, now time.Time) {
+	sub.Proxy.quality.Failed(lastError, now)
 	p.notice(sub)
 }
 
@@ -172,7 +172,7 @@ func (p *Performance) BrokeOff(sub *Subject, now time.Time) {
 		return
 	}
 	sub.Proxy.Reputation.AvoidFor(sub.Host, now)
-	p.Blame(sub, now)
+	p.Blame(sub, quality.Receiving.Failure(), now)
 }
 
 // Forged notes that the proxy of sub has shown a bad certificate for a host that another proxy has
@@ -216,7 +216,7 @@ func (p *Performance) findings(isGone func(name, id string) bool, now time.Time)
 			continue
 		}
 		for _, trait := range traits {
-			found = append(found, gatewayapi.ProxyFinding{Proxy: spec.Name, Trait: trait})
+			found = append(found, proxy.quality.Finding(spec.Name, trait))
 		}
 	}
 	return found[:min(len(found), gatewayapi.MaxProxyFindings)]

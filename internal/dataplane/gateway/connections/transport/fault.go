@@ -208,3 +208,11 @@ func (f *Fault) Sign() site.Sign {
 	}
 	return site.Sign{}
 }
+
+// HTTPStatus returns the status with which an HTTP proxy has refused the tunnel, or 0.
+func (f *Fault) HTTPStatus() int {
+	if f.SOCKS {
+		return 0
+	}
+	return f.Status
+}

@@ -17,6 +17,11 @@ const (
 	steps
 )
 
+// Failure tells users what has gone wrong with a try that got no further than s.
+func (s Step) Failure() string {
+	return [...]string{Connecting: "no connection", Waiting: "no response", Receiving: "incomplete body"}[s]
+}
+
 const (
 	// unlikely is the probability below which a series of failures is not put down to chance.
 	unlikely = 2e-3

@@ -21,6 +21,8 @@ type Proxy struct {
 	Rotation Rotation
 
 	tries share
+	// lastError is as in gatewayapi.ProxyFinding.
+	lastError string
 	// slowAt is the site at which the proxy was last found to be slow.
 	slowAt string
 	// forgedAt is the site for which the proxy last presented a false certificate.
@@ -55,7 +57,8 @@ func (p *Proxy) Reached(host string) {
 
 // Failed notes that a try through p has failed or was overtaken by a second try, although its
 // request then succeeded.
-func (p *Proxy) Failed(now time.Time) {
+func (p *Proxy) Failed(lastError string, now time.Time) {
+	p.lastError = lastError
 	p.tries.addFailure()
 	p.flakyUntil = now.Add(memory)
 }
@@ -90,6 +93,15 @@ func (p *Proxy) Verified(host string) {
 
 // Forges reports whether p has recently shown a false certificate.
 func (p *Proxy) Forges(now time.Time) bool { return p.forgingUntil.After(now) }
+
+// Finding returns what users are told about one of the Traits of p.
+func (p *Proxy) Finding(name string, trait gatewayapi.ProxyTrait) gatewayapi.ProxyFinding {
+	f := gatewayapi.ProxyFinding{Proxy: name, Trait: trait}
+	if trait == gatewayapi.Flaky {
+		f.Tries, f.Failures, f.LastError = int(p.tries.all), int(p.tries.failed), p.lastError
+	}
+	return f
+}
 
 // Traits returns the properties of p that are reported to users, such as being slow or flaky.
 func (p *Proxy) Traits(now time.Time) (traits []gatewayapi.ProxyTrait) {

@@ -84,7 +84,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary,
 		Fields: judgement.PlatformFieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
 		MayBeChance: !isNormal && mayBeErrorPage && r.state.mayBlameChance(quality.Connecting, transport.Sent),
-		Step:        quality.Connecting, Sign: summary.Sign,
+		Step:        quality.Connecting, Sign: summary.Sign, Status: t.Response.Status,
 		NeedsHTTP2:       isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,
 		MayBeDeadLink:    mayBeDeadLink,
 		MayBeUnknownName: !fromSite && t.Response.Status == http.StatusNotFound,
@@ -167,7 +167,7 @@ func (r *run) failed(ctx context.Context) Event {
 	event := r.explain(ctx, kind)
 	event.Findings = r.report(exits.Outcome{
 		Kind: exits.Failed, MayBeChance: mayBeChance(&event) && r.state.mayBlameChance(t.Step, t.Fault.Progress),
-		Step: t.Step, Sign: event.Sign,
+		Step: t.Step, Sign: event.Sign, Status: t.Fault.HTTPStatus(),
 		NeedsHTTP2:    t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned,
 		MayBeDeadLink: mayBeDeadLink(&event),
 		RefusedTunnel: refusesTunnel(t.Fault),
