@@ -92,7 +92,7 @@ var claims = []claim{
 	claimOf(`run several sessions|add exits`, func(t truth, _ string) bool { return t.key == byAddress || t.key == bySomeAddresses }),
 	claimOf(`handshake`, never),
 	claimOf(`^$|^\d+ bans?\b|in cooldown$|^paced at|of the (requests|tries) |^all requests use|waited up to|stands still|failed before a try`, nil),
-	claimOf(`has not responded to requests`, nil),
+	claimOf(`has not responded to requests|pages? came through`, nil),
 	claimOf(`moved to another exit|outlasts the clients' timeout|has served no page$|cause is not known$|no page reaches its client`, nil),
 }
 
