@@ -60,24 +60,18 @@ func (c *candidates) platformAvailability(e inventory.Exit) blocks.Availability 
 }
 
 func (c *candidates) siteAvailability(e inventory.Exit) blocks.Availability {
-	if host := c.request.crawled; host.HasStatedEnds() { // e.ID would cost every other request a cache miss
-		if end, holds := host.StatedEnd(e.ID(), c.now); holds {
-			return blocks.Availability{Access: blocks.AwaitsTest, Until: end, Stated: true}
-		}
-	}
-
 	p := e.Proxy
 	known := c.known(p.Spec.Namespace)
 	if known == nil {
 		return blocks.Availability{}
 	}
-	if c.effort(p.Spec.Namespace) != breadth.Full && !c.sessionHasVerdict() {
-		return c.statedPause(known, e)
-	}
 
 	described := c.m.view.Describe(e)
-	if end := known.StatedEnd(c.client.Principal, described.ID); end.After(c.now) {
+	if end := known.StatedEnd(c.client.Principal, described.ID, c.now); !end.IsZero() {
 		return blocks.Availability{Access: blocks.AwaitsTest, Until: end, Stated: true}
+	}
+	if c.effort(p.Spec.Namespace) != breadth.Full && !c.sessionHasVerdict() {
+		return c.statedPause(known, e)
 	}
 
 	a, bestEffort := known.Availability(described, c.now).For(c.client.Principal), c.request.Page.BestEffort

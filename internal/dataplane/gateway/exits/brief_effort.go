@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -41,7 +42,8 @@ func (m *Manager) endBriefTry(t *Try) {
 // robots.txt does not count, because many hosts reject only that file.
 func keepDistantEnd(t *Try, retryAfter time.Duration, now time.Time) {
 	if t.Effort != breadth.Full && retryAfter > t.client.Wait && !t.request().isRobots() {
-		t.subject.Crawled.KeepEnd(t.subject.ExitID, now.Add(retryAfter), now)
+		told := blocks.ToldToWait{Exit: t.m.view.Describe(t.exit), Principal: t.client.Principal, RetryAfter: retryAfter}
+		t.m.record(t, told, now)
 	}
 }
 

@@ -170,6 +170,14 @@ type Prohibition struct{ Group string }
 // Unwelcome says that the site refuses the client itself, through any exit.
 type Unwelcome struct{ Sign site.Sign }
 
+// ToldToWait says that a host whose rejections are not judged has asked a principal to keep an exit away.
+// The wait is provisional, and ends with the host's next page, after which its rejections are judged.
+type ToldToWait struct {
+	Exit       Exit
+	Principal  string
+	RetryAfter time.Duration
+}
+
 // Exclusion says until when a banned exit stays out of use. The gateway keeps the exit out until the
 // operator's cooldown has arrived.
 type Exclusion struct {

@@ -99,7 +99,7 @@ func (s *Site) ownImportance(now time.Time) importance {
 	}
 
 	for _, x := range s.exits {
-		if x.hasStatedEnd(now) {
+		if (moment{s, now}).hasStatedEnd(x) {
 			return hasStatedEnd
 		}
 		if x.phase > suspected {
@@ -110,13 +110,4 @@ func (s *Site) ownImportance(now time.Time) importance {
 		return hasStatedEnd
 	}
 	return found
-}
-
-func (x *exit) hasStatedEnd(now time.Time) bool {
-	for _, end := range x.ends {
-		if end.After(now) {
-			return true
-		}
-	}
-	return x.rejectionRun.end.After(now)
 }

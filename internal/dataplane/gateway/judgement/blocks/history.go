@@ -55,6 +55,8 @@ type history struct {
 	// falseRejections has the recent rejections whose URL has turned out to work.
 	falseRejections model.Window
 
+	// pages counts the pages that the site has served.
+	pages int
 	// toldToWait is when a response last said that it is a rate limit.
 	toldToWait time.Time
 	// nextEndTest is when a request may next be sent before an end that the site has stated, to see

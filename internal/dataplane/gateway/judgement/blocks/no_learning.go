@@ -3,7 +3,6 @@ package blocks
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks/internal/findings"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks/internal/logins"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/judgement/blocks/internal/model"
@@ -13,27 +12,6 @@ import (
 // This file is about a site whose Site has turned learning off. No rejection reaches the state
 // machines there, so no exit is paused or banned, and no rate is learned.
 
-// statedEnds has, by principal, until when a site with learning turned off has told one exit to
-// wait. No control request shows whether a limit is on the address or on credentials, so a wait
-// binds only the principal that was told to wait.
-type statedEnds map[string]time.Time
-
-// StatedEnd returns until when a site without learning has told the principal not to use the exit
-// with that ID. The time can be zero, or past.
-func (s *Site) StatedEnd(principal, id string) time.Time {
-	if s == nil || s.exits[id] == nil {
-		return time.Time{}
-	}
-	return s.exits[id].ends[principal]
-}
-
-func (x *exit) keepEnd(principal string, end time.Time) {
-	if x.ends == nil {
-		x.ends = statedEnds{}
-	}
-	x.ends[principal] = policy.Later(x.ends[principal], end)
-}
-
 // takeAtFaceValue records r by its response alone.
 func (o *observation) takeAtFaceValue(r *RejectedTry) {
 	x := o.exit(r.Exit)
@@ -41,7 +19,7 @@ func (o *observation) takeAtFaceValue(r *RejectedTry) {
 		o.site.history.rejections.AddRejections(1)
 	}
 	if r.RetryAfter > 0 {
-		x.keepEnd(r.Origin.Principal, o.now.Add(min(r.RetryAfter, model.LongestEnd)))
+		o.keepWait(x, r.Origin.Principal, statedWait{end: o.now.Add(min(r.RetryAfter, model.LongestEnd))})
 	}
 }
 
@@ -56,7 +34,7 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 			lifted = append(lifted, x.Exit)
 		}
 		if x.rejectionRun.end.After(now) {
-			x.keepEnd(x.rejectedFor, x.rejectionRun.end)
+			moment{s, now}.keepWait(x, x.rejectedFor, statedWait{end: x.rejectionRun.end})
 		}
 
 		ends := x.ends

@@ -55,7 +55,7 @@ func TestTurningLearningOffLiftsOnlyTheBansThatHaveACooldown(t *testing.T) {
 func TestWithoutLearningAStatedEndBindsItsExitAndCostsNoTry(t *testing.T) {
 	s := newStory(t, withoutLearning)
 	s.wantVerdict(s.meet(retryAfter(status429, time.Minute), exitA), blocks.Paused)
-	wantEqual(s, "the wait", s.site.StatedEnd("team", exitA.ID).Sub(s.now), time.Minute)
+	wantEqual(s, "the wait", s.site.StatedEnd("team", exitA.ID, s.now).Sub(s.now), time.Minute)
 }
 
 func TestTurningLearningOffLeavesTheCauseOfAWaitingRequestUnknown(t *testing.T) {

@@ -79,6 +79,8 @@ func (o *observation) take(event Event) {
 	case Prohibition:
 		o.moveGroup(Exit{Group: e.Group}, prohibited)
 		o.emit(Wake{})
+	case ToldToWait:
+		o.toldToWait(e)
 	case Unwelcome:
 		o.note(gatewayapi.RejectsClient, e.Sign)
 	case Exclusion:

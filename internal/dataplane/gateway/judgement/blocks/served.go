@@ -16,6 +16,9 @@ func (o *observation) served(e *Served) {
 	s, x := o.site, o.exit(e.Exit)
 	s.history.slowest = e.Slowest
 	s.history.servesPages = s.history.servesPages || e.Grade == site.Served && !e.Static
+	if e.Grade == site.Served && !IsRobots(e.Path) { // Many hosts refuse everything but their robots.txt.
+		s.history.pages++
+	}
 	o.accept(x, exitEvent{kind: requestServed, sent: e.Sent, now: o.now, has: e.Has}, e.Origin, s.mayServeToAnybody(e))
 	if e.Grade == site.Served && !e.Static {
 		x.ownRests.end(e.Origin.Principal, e.Sent)

@@ -84,8 +84,7 @@ type exit struct {
 	// role says why the exit has a try under way although its group is blocked.
 	role  role
 	meter exitMeter
-	// ends has the times until which the site has told each principal not to use the exit. It is
-	// nil unless the Site has turned learning off.
+	// ends has the times until which the site has told each principal not to use the exit.
 	ends statedEnds
 }
 

@@ -84,8 +84,6 @@ type Host struct {
 	exhausted bool
 	// connected names a proxy that probably has an idle connection to the host, or is empty.
 	connected string
-	// ends has until when the host has told each exit to wait, by the exit's ID.
-	ends map[string]statedEnd
 	// Ahead is the budget for connections that are opened ahead. The caller updates it.
 	Ahead AheadBudget
 	// Pending counts the running tries of requests with the effort Brief. The caller updates it.
@@ -262,7 +260,6 @@ func (h *Host) Served(sent, now time.Time) {
 	h.served = now
 	h.pages++
 	h.earnPatience(sent, now)
-	h.ends = nil
 	if h.pages == 1 {
 		h.crawl.outcomes.noteServed(h.name)
 	}

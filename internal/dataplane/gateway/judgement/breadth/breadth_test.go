@@ -101,22 +101,3 @@ func TestIsInterrupted_NeedsAPageShortlyBeforeARecentOutage(t *testing.T) {
 		}
 	}
 }
-
-func TestStatedEnd_HoldsForFiveMinutesOrUntilAPage(t *testing.T) {
-	var table Table
-	now := time.Now()
-	host := table.Request("team", "shop.test", now)
-	host.KeepEnd("a", now.Add(time.Hour), now)
-	holds := func(exit string, after time.Duration) bool {
-		_, found := host.StatedEnd(exit, now.Add(after))
-		return found
-	}
-
-	if !holds("a", 4*time.Minute) || holds("a", 5*time.Minute) || holds("b", 0) {
-		t.Error("want the end to hold for its own exit, and for five minutes")
-	}
-	host.Served(now, now)
-	if holds("a", 0) {
-		t.Error("the end has outlasted a page")
-	}
-}
