@@ -137,12 +137,15 @@ func TestFullProxy_IdleConnectionsGiveWayAndNobodyIsBlamed(t *testing.T) {
 	}
 }
 
+// makingRoomSoon closes unused connections for one that waits, but never gives that one up.
+func makingRoomSoon(o *gateway.Options) { o.RoomPatience, o.DialTimeout = time.Second, time.Hour }
+
 // The gateway cannot tell a connection that waits from one that is slow, so on a busy machine it
 // makes room before the limit is reached.
 func TestFullProxy_IdleConnectionsGiveWayToOneThatWaits(t *testing.T) {
 	w := newWeb(t, emptyPage)
 	vendor := w.addLimitedProxy("http", 10, nil)
-	g := w.startInspector(func(o *gateway.Options) { o.DialTimeout = 9 * time.Second })
+	g := w.startInspector(makingRoomSoon)
 	w.want("responses", g.crawlHosts("https", 30), "map[200 1:30]")
 	w.want("requests at the site", fmt.Sprint(len(w.seen())), "30")
 	g.wantNoFailedTry()

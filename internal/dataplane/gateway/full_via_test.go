@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
@@ -66,7 +65,7 @@ func TestFullVia_IdleConnectionsOfOtherProxiesGiveWay(t *testing.T) {
 	}
 	g := w.startInspector(func(o *gateway.Options) {
 		o.Via = via
-		o.DialTimeout = 15 * time.Second
+		makingRoomSoon(o)
 	})
 
 	c := g.crawler("")

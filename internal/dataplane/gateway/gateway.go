@@ -141,7 +141,7 @@ const (
 )
 
 // Options configure a Gateway. All but TLS, SiteRoots, Via, Destinations, Memory, CacheSize, Place,
-// Clock, Log, IdleTime, ClientStopping, Run, Applied and Network are required.
+// Clock, Log, IdleTime, RoomPatience, ClientStopping, Run, Applied and Network are required.
 type Options struct {
 	// API is the operator's URL.
 	API string
@@ -181,8 +181,8 @@ type Options struct {
 	// to the real clock.
 	Clock clock.WithTickerAndDelayedExecution
 	Log   logr.Logger
-	// IdleTime is how long an unused connection is kept, as in transport.Options.
-	IdleTime time.Duration
+	// IdleTime and RoomPatience say when unused connections are closed, as in transport.Options.
+	IdleTime, RoomPatience time.Duration
 	// IgnoreSpeed is as in exits.Options.
 	IgnoreSpeed bool
 	// ClientStopping reports whether the gateway's only client has been told to stop, as in
@@ -271,7 +271,7 @@ func New(o Options) *Gateway {
 	g.budgets = accounting.NewBudgets(o.Place)
 	g.memory = memory.NewBudget(o.Memory, g.Shared, o.Clock)
 	g.transport = transport.New(transport.Options{
-		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime,
+		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime, RoomPatience: o.RoomPatience,
 		Unused: g.usage.AddUnused, Backlog: g.memory.Optional, Clock: o.Clock,
 		Via: o.Via,
 	})

@@ -277,7 +277,7 @@ func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 		MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000, MaxConnections: 2000,
 	}
 	o.Clock = patientClock{}
-	o.IdleTime = time.Hour // on a busy machine, the connections that a test counts would expire
+	o.IdleTime, o.RoomPatience = time.Hour, time.Hour // on a busy machine, the connections that a test counts would be closed
 	for _, c := range change {
 		c(&o)
 	}

@@ -49,6 +49,9 @@ type Options struct {
 	ConnectTimeout time.Duration
 	// IdleTime is how long an unused connection is kept. Zero means the default.
 	IdleTime time.Duration
+	// RoomPatience is how long a new connection waits before unused ones are closed for it. Zero means
+	// half of ConnectTimeout.
+	RoomPatience time.Duration
 	// Unused is called with the bytes of spare connections that have carried no request. It must
 	// not block.
 	Unused func(up, down int64)
@@ -94,7 +97,7 @@ func New(o Options) *Transport {
 	t.shared = newSharedConnections(t.idle)
 	t.browsers = &browserLimits{byKey: map[browserKey]*browserLimit{}}
 	t.spares = newSpares(o, &t.dialer, mostSpares)
-	t.room = newRoom(t.idle, t.spares, o.ConnectTimeout/2)
+	t.room = newRoom(t.idle, t.spares, cmp.Or(o.RoomPatience, o.ConnectTimeout/2))
 	t.AllowExternal(nil)
 	return t
 }
