@@ -35,7 +35,10 @@ func TestUnban_CountsOnlyTheCooldownsOfItsTarget(t *testing.T) {
 	const before = `{"proxy": "ns/a", "target": "www.shop.example"}, {"proxy": "ns/b", "target": "shop.example"},
 		{"proxy": "ns/c", "target": "other.example"}, {"proxy": "ns/d"}, ` + after
 	var lists atomic.Int32
-	serveJSON(t, func(*http.Request) string {
+	serveJSON(t, func(r *http.Request) string {
+		if r.URL.Path == "/v1/standings" {
+			return `{"sites": [{"exits": 5, "usable": 4, "inCooldown": 1}]}`
+		}
 		if lists.Add(1)%2 == 1 {
 			return `{"cooldowns": [` + before + `]}`
 		}
@@ -43,8 +46,8 @@ func TestUnban_CountsOnlyTheCooldownsOfItsTarget(t *testing.T) {
 	})
 
 	runSteps(t, nil, []step{
-		{"unban --target www.shop.example", 0, `1 cooldown remains.*\nEnded 2 cooldowns`},
-		{"unban --target unknown.example", 0, `1 cooldown remains.*\nEnded 0 cooldowns`},
+		{"unban --target www.shop.example", 0, `1 exit is in cooldown for all sites.*\nEnded 2 cooldowns`},
+		{"unban --target unknown.example", 0, `1 exit is in cooldown for all sites.*\nEnded 0 cooldowns`},
 	})
 }
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"net/http"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -14,23 +13,11 @@ func TestGetCooldowns_ListsExitsThatASiteHasRefused(t *testing.T) {
 	}})
 
 	runSteps(t, nil, []step{
-		{"get cooldowns", 0, `\np +- +shop.example +refused +- +p.example:80\n$`},
+		{"get cooldowns", 0, `\np +- +shop.example +blocked +- +p.example:80 +last choice\n$`},
 		{"get cooldowns --target other.example", 0, `There are no cooldowns`},
 		{"ban p --target shop.example", 0, ``},
-		{"get cooldowns", 0, `ADDRESS\np +- +shop.example +banned [^\n]*\n$`},
+		{"get cooldowns", 0, `STANDING\np +- +shop.example +banned [^\n]*\n$`},
 		{"unban --target shop.example", 0, ``},
 		{"get cooldowns", 0, `There are no cooldowns`},
 	})
-}
-
-func TestGetCooldowns_ListsExitsThatAGatewayPassesOver(t *testing.T) {
-	serveJSON(t, func(r *http.Request) string {
-		if r.URL.Path == "/v1/activity" {
-			return `{"activity": [{"key": "shop.example", "pausedProxies": ["ns/a"],
-				"exits": {"causes": {"ns/b": "refused", "ns/c": "resting", "ns/d": "tier"}}}]}`
-		}
-		return `{"cooldowns": [], "proxies": []}`
-	})
-
-	runSteps(t, nil, []step{{"get cooldowns", 0, `ADDRESS\n\S*a .* paused .*\n\S*b .* refused .*\n\S*c .* resting .*\n$`}})
 }

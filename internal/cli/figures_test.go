@@ -9,30 +9,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 )
 
-func TestDoctor_CountsNoPausedOrBlockedProxyAsUsable(t *testing.T) {
-	pause := func(key, proxy string) gatewayapi.Pause {
-		return gatewayapi.Pause{Namespace: "default", Site: key, Exit: proxy + "/0", Principal: "default"}
-	}
-	serveReport(t, gatewayapi.Report{
-		Usage: []gatewayapi.Usage{pagesFrom("shop.example")},
-		Pauses: []gatewayapi.Pause{
-			pause("shop.example", "p"), pause(site.SectionKey("shop.example", "/search"), "s"),
-			pause("news.example", "t"),
-		},
-		OwnPauses: []gatewayapi.Pause{pause("shop.example", "p"), pause(site.SectionKey("shop.example", "/"), "q")},
-		Blocked: []gatewayapi.BlockedGroup{
-			{Namespace: "default", Group: "proxy/r", Host: "shop.example", Principal: "default", NextTrial: 60_000},
-		},
-	})
-
-	wantOutputs(t, map[string][]string{
-		"doctor https://shop.example/": {
-			`warning +cooldowns +2 of 5 available proxies can be used for shop.example; inspected requests avoid 3 `,
-		},
-		"doctor https://other.example/": {`ok +cooldowns +5 of 5 `},
-	})
-}
-
 func TestTopAndStatus_SayWhatDoesNotHoldWithoutInspection(t *testing.T) {
 	tunnel := func(host string) gatewayapi.Usage {
 		return gatewayapi.Usage{

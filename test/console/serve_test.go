@@ -85,7 +85,7 @@ func (b *browser) unbanHeldBackExits() {
 	}
 	b.visit("/sites/127.0.0.1")
 	b.awaitText("#held-back", "Unban")
-	b.awaitValue(`/has 0 usable exits. \d prox\w+ \w+ (refused|paused|resting)/.test(main.innerText)`, "true")
+	b.awaitValue(`/has 0 usable exits. \d exits? \w+ (in cooldown|(a )?last choice)/.test(main.innerText)`, "true")
 
 	b.click("#held-back a[href*='/proxies/']")
 	b.awaitText("#summary", "Latency")

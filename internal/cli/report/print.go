@@ -15,16 +15,15 @@ import (
 func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	h := s.LastHour
 	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, s.gatewayLine())
-	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n",
-		s.Available, s.Proxies, s.Leases, s.Cooldowns)
+	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %s\n",
+		s.Available, s.Proxies, s.Leases, s.cooldownsLine())
 
 	requests := fmt.Sprintf("%s (%d failed)", output.Counted(int(h.Connections), "request", "requests"), h.Failures)
 	if h.Refused > 0 {
 		requests += fmt.Sprintf(", %d refused", h.Refused)
 	}
 
-	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s%s\n",
-		requests, float64(h.Bytes)/1e6, output.Counted(int(h.Bans), "ban", "bans"), s.shortHourNote())
+	fmt.Fprintf(w, "Last hour   %s, %.1f MB%s\n", requests, float64(h.Bytes)/1e6, s.shortHourNote())
 	printResults(w, h.Results)
 	printProbeTraffic(w, s.Probes)
 	if len(s.pools) > 0 {
@@ -42,6 +41,7 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 		output.Table(w, "BUDGET"+BudgetHeader[len("NAME"):], s.Budgets, BudgetRow(in))
 	}
 
+	s.printExits(w)
 	printPacedSites(in, w, s.PacedSites)
 	WriteSharedLimits(w, "\n", s.Findings, s.installation) // It can explain the lines of single hosts.
 	s.Sites.beyondProblems().Write(w, s.installation)

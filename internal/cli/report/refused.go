@@ -1,7 +1,6 @@
 package report
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -95,38 +94,26 @@ func (e fixedExits) worstGroup(refused sets.Set[string]) (worst exitGroup, count
 }
 
 // addAvoided adds to refused the proxies that the gateways avoid at the sites that refuse exits. It
-// leaves out a group that they avoid as a whole: a block of it has its own item, and the cause can
-// also be a Budget or a Site's highest tier.
-func (e fixedExits) addAvoided(
-	ctx context.Context, c *client.Client, sites TroubledSites, refused map[string]sets.Set[string],
-) error {
-	refusing := sets.New[string]()
-	for _, site := range sites {
-		if site.RefusesExits {
-			refusing.Insert(site.Host)
-		}
+// leaves out a group that they avoid as a whole, because a block of it has its own item.
+func (e fixedExits) addAvoided(standings diagnosis.Standings, sites TroubledSites, refused map[string]sets.Set[string]) {
+	type groupAtSite struct {
+		exitGroup
+		host string
 	}
-	if len(refusing) == 0 { // Asking the gateways can take a second.
-		return nil
+	avoided := map[groupAtSite][]string{}
+	for _, p := range standings.AfterBlocks() {
+		if !p.OpenToOthers {
+			at := groupAtSite{e.groupOf[p.Proxy], p.Target}
+			avoided[at] = append(avoided[at], p.Proxy)
+		}
 	}
 
-	activity, err := c.Activity(ctx, client.ActivityQuery{Limit: sampledSites, Exits: true})
-	for _, row := range activity.Rows {
-		if row.Exits == nil || !refusing.Has(row.Key) {
-			continue
-		}
-
-		byGroup := map[exitGroup][]string{}
-		for _, proxy := range row.Exits.Unusable {
-			byGroup[e.groupOf[proxy]] = append(byGroup[e.groupOf[proxy]], proxy)
-		}
-		for group, avoided := range byGroup {
-			if len(avoided) < e.sizes[group] {
-				refused[row.Key] = refused[row.Key].Union(sets.New(avoided...))
-			}
+	for at, proxies := range avoided {
+		refusesExits := slices.ContainsFunc(sites, func(s diagnosis.Site) bool { return s.Host == at.host && s.RefusesExits })
+		if refusesExits && len(proxies) < e.sizes[at.exitGroup] {
+			refused[at.host] = refused[at.host].Union(sets.New(proxies...))
 		}
 	}
-	return err
 }
 
 // bannedProxies returns, for each host with recent traffic, the proxies in cooldown after its ban.

@@ -25,8 +25,12 @@ type Status struct {
 	Proxies   int    `json:"proxies"`
 	Available int    `json:"available"`
 	Leases    int    `json:"leases"`
-	Cooldowns int    `json:"cooldowns"`
-	LastHour  struct {
+	// Cooldowns counts those with an end and those without one.
+	Cooldowns   int `json:"cooldowns"`
+	LastChoices int `json:"lastChoices"`
+	// Exits has the sites that cannot use every exit, and the proxies that the gateways pass over.
+	Exits    client.Standings `json:"exits"`
+	LastHour struct {
 		Connections int64               `json:"connections"`
 		Failures    int64               `json:"failures"`
 		Refused     int64               `json:"refused,omitempty"`
@@ -65,6 +69,7 @@ type Status struct {
 	Sites TroubledSites    `json:"-"`
 
 	pools        []v1alpha1.ProxyPool
+	standings    diagnosis.Standings
 	installation diagnosis.Installation
 	// unhealthyNote describes unhealthy proxies that need no attention.
 	unhealthyNote string
@@ -151,7 +156,9 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		return nil, err
 	}
 
-	s.Cooldowns = len(cooldowns)
+	if err := s.readStandings(ctx, in, c, len(cooldowns)); err != nil {
+		return nil, err
+	}
 	if access, err := c.Access(ctx); err == nil {
 		s.Gateway = access.URL
 	}
@@ -184,10 +191,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 	s.add(blockingProblems(in, s.withoutWrongRules(s.Findings).withoutBypassed(s.Sites))...)
 	s.add(s.Sites.Problems()...)
 	refused := bannedProxies(recent, cooldowns)
-	if err := exits.addAvoided(ctx, c.Client, s.Sites, refused); err != nil {
-		return nil, err
-	}
-
+	exits.addAvoided(s.standings, s.Sites, refused)
 	maps.DeleteFunc(refused, func(host string, _ sets.Set[string]) bool { return s.Sites.bypassesBlocks(host) })
 	s.add(exits.problems(in, refused, s.Items)...)
 	s.installation = c.Advice()

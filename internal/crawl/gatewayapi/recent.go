@@ -20,9 +20,6 @@ const MaxNextRules = 4
 // MaxOwnRequests bounds the length of RecentRequest.Own.
 const MaxOwnRequests = 32
 
-// MaxUnusable bounds the names in RecentResponse.Unusable, for all hosts together.
-const MaxUnusable = 10_000
-
 // RecentQuery asks a gateway for its most recently ended requests. Empty fields select all
 // requests.
 type RecentQuery struct {
@@ -37,9 +34,8 @@ type RecentQuery struct {
 	// the RecentResponse.Last of this gateway's previous response.
 	After uint64 `json:"after,omitzero"`
 	Limit int    `json:"limit"`
-	// Hosts, unless it is empty, asks which proxies are unusable for these hosts
-	// (RecentResponse.Unusable) instead of asking for recent requests. The most important host
-	// comes first.
+	// Hosts, unless it is empty, asks for RecentResponse.Standings instead of recent requests.
+	// EveryHost comes first, and then the most important host.
 	Hosts []string `json:"hosts,omitempty"`
 }
 
@@ -49,28 +45,11 @@ type RecentResponse struct {
 	Requests []RecentRequest `json:"requests,omitempty"`
 	// Last is the sequence number of the last request that has ended in this gateway.
 	Last uint64 `json:"last,omitzero"`
-	// Unusable lists, for each of RecentQuery.Hosts, the available proxies that a request would
-	// skip now, as namespace/name. With a large fleet the last hosts are left out.
-	Unusable map[string][]string `json:"unusable,omitempty"`
-	// Causes has, for each host, the cause for each name in Unusable, in the same order.
-	Causes map[string][]SkipCause `json:"causes,omitempty"`
+	// Standings has, for each of RecentQuery.Hosts, the available proxies that a request would skip now,
+	// unless a cooldown of the operator is the cause. A host does not repeat what holds for all
+	// principals at EveryHost. With a large fleet the last hosts are left out.
+	Standings map[string][]Standing `json:"standings,omitempty"`
 }
-
-// SkipCause says why a request would skip an available proxy.
-type SkipCause string
-
-// These are the causes for which a request would skip a proxy.
-const (
-	SkipsForTier     SkipCause = "tier"
-	SkipsForBudget   SkipCause = "budget"
-	SkipsForCooldown SkipCause = "cooldown"
-	// SkipsRefused is for an exit or a group that the site refuses.
-	SkipsRefused SkipCause = "refused"
-	SkipsPaused  SkipCause = "paused"
-	SkipsResting SkipCause = "resting"
-	// SkipsFailing is for a proxy that has just failed, or has forged a certificate.
-	SkipsFailing SkipCause = "failing"
-)
 
 // RequestResult says how a request or one of its tries has ended.
 type RequestResult string

@@ -430,9 +430,7 @@ func (g *Gateway) answerQueries(ctx context.Context) {
 
 func (g *Gateway) answer(q gatewayapi.RecentQuery) *gatewayapi.RecentResponse {
 	if len(q.Hosts) > 0 {
-		found := g.exits.Unusable(q.Principal, q.Hosts)
-		found.ID = q.ID
-		return found
+		return &gatewayapi.RecentResponse{ID: q.ID, Standings: g.exits.Standings(&q, g.requests.Requesters(&q))}
 	}
 	return g.requests.Search(q, g.o.Clock.Now())
 }

@@ -26,11 +26,7 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 	}
 	summary, ok := s.summarize(r, &x.principal, q.ActivityQuery)
 	if !ok {
-		x.Header().Set("Retry-After", retryAfter(time.Second))
-		x.fail(&apiError{
-			http.StatusServiceUnavailable, "overloaded",
-			"too many activity requests are in progress; retry later",
-		})
+		failAsBusy(x)
 		return
 	}
 	if q.wantsExits {
@@ -44,6 +40,15 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 	s.lists.write(x, r, "activity", len(rows), func(i int) any {
 		return rows[i]
 	}, "", `"omitted":`+strconv.Itoa(summary.omitted), window, total.String())
+}
+
+// failAsBusy responds to a request that has got none of the slots for summaries.
+func failAsBusy(x *exchange) {
+	x.Header().Set("Retry-After", retryAfter(time.Second))
+	x.fail(&apiError{
+		http.StatusServiceUnavailable, "overloaded",
+		"too many activity requests are in progress; retry later",
+	})
 }
 
 // activityQuery has the parameters of a request for /v1/activity.

@@ -22,10 +22,8 @@ func TestActivity_ExitsAreWhatEveryGatewayWouldPick(t *testing.T) {
 	}
 	passingOver := func(names ...string) func(gatewayapi.RecentQuery) []gatewayapi.RecentResponse {
 		return func(q gatewayapi.RecentQuery) []gatewayapi.RecentResponse {
-			return []gatewayapi.RecentResponse{{
-				Unusable: map[string][]string{q.Hosts[0]: names},
-				Causes:   map[string][]gatewayapi.SkipCause{q.Hosts[0]: {gatewayapi.SkipsPaused, gatewayapi.SkipsFailing}},
-			}}
+			paused := gatewayapi.Standing{Proxies: names, Access: gatewayapi.InCooldown, Cause: gatewayapi.SkipsPaused}
+			return []gatewayapi.RecentResponse{{Standings: map[string][]gatewayapi.Standing{q.Hosts[1]: {paused}}}}
 		}
 	}
 

@@ -78,6 +78,7 @@ var sample = map[string][2]string{
 	"GET /v1/sites":                         {"GET /v1/sites", ""},
 	"GET /v1/budgets":                       {"GET /v1/budgets", ""},
 	"GET /v1/requests":                      {"GET /v1/requests", ""},
+	"GET /v1/standings":                     {"GET /v1/standings", ""},
 	"GET /v1/memory":                        {"GET /v1/memory", ""},
 	"GET /v1/usage":                         {"GET /v1/usage", ""},
 	"other methods":                         {"PATCH /v1/leases", ""},

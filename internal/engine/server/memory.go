@@ -25,7 +25,7 @@ func (s *cooldownRoutes) listMemory(x *exchange, r *http.Request) {
 	visible := namespacesWith(s.o.Fleet, x.principal.sees)
 	var views []client.RememberedSite
 	for _, remembered := range s.o.Memory.Sites(x.principal.observed(), since) {
-		view := s.viewOfMemory(&remembered, &x.principal)
+		view := viewOfMemory(s.o, &remembered, &x.principal)
 		if isEmpty := view.RatePerExit == "" && len(view.Refused) == 0; visible[view.Namespace] && !isEmpty {
 			views = append(views, view)
 		}
@@ -34,14 +34,14 @@ func (s *cooldownRoutes) listMemory(x *exchange, r *http.Request) {
 }
 
 // viewOfMemory leaves out the proxies that are gone or that the principal may not see.
-func (s *cooldownRoutes) viewOfMemory(m *sitememory.Site, principal *Principal) client.RememberedSite {
+func viewOfMemory(o *Options, m *sitememory.Site, principal *Principal) client.RememberedSite {
 	view := client.RememberedSite{Namespace: m.Namespace, Target: m.Host}
 	if m.RatePerExit > 0 {
 		view.RatePerExit = site.RateOf(m.RatePerExit).String()
 	}
 	for _, r := range m.Refused {
 		key, _ := parseObjectKey(r.Name)
-		if p := s.o.Fleet.Get(key); p != nil && p.LeaseKey().ID() == r.ID && principal.sees(p) {
+		if p := o.Fleet.Get(key); p != nil && p.LeaseKey().ID() == r.ID && principal.sees(p) {
 			view.Refused = append(view.Refused,
 				client.RefusedProxy{Proxy: r.Name, Address: addressOf(p), ExitAddress: p.Exit(), At: r.At})
 		}

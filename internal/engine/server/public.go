@@ -67,6 +67,7 @@ func (s *publicAPI) table() map[string]methods {
 		"/v1/status":                 {http.MethodGet: plain(s.traffic.getStatus)},
 		"/v1/providers/{name}/check": {http.MethodGet: bodyless(s.checkProvider)},
 		"/v1/activity":               {http.MethodGet: bodyless(s.traffic.listActivity)},
+		"/v1/standings":              {http.MethodGet: bodyless(s.traffic.listStandings)},
 		"/v1/holders":                {http.MethodGet: bodyless(s.leases.listHolders)},
 		"/v1/requests":               {http.MethodGet: bodyless(s.traffic.listRequests)},
 		"/v1/sites":                  {http.MethodGet: bodyless(s.listSites)},

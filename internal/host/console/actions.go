@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,15 +101,36 @@ func (c *Console) clearCooldown(ctx context.Context, r *http.Request) (string, e
 	if r.ParseForm() != nil || !r.PostForm.Has("target") {
 		return "", errors.New("target is missing")
 	}
-	key := keyOf(r)
-	return "Unbanned " + c.labelOf(ctx, key) + ".", c.o.API.ClearCooldowns(ctx,
-		key.Namespace, key.Name, r.PostForm.Get("target"))
+	key, target := keyOf(r), r.PostForm.Get("target")
+	if err := c.o.API.ClearCooldowns(ctx, key.Namespace, key.Name, target); err != nil {
+		return "", err
+	}
+
+	text := "Unbanned " + c.labelOf(ctx, key) + "."
+	for cd, err := range c.o.API.Cooldowns(ctx, client.CooldownOptions{Namespace: key.Namespace, Name: key.Name, Target: target}) {
+		if err == nil {
+			text += " It remains in cooldown for " + cmp.Or(cd.Target, "all sites") + "."
+		}
+		break
+	}
+	return text, nil
 }
 
 // unban does what epx unban --target does.
 func (c *Console) unban(ctx context.Context, r *http.Request) (string, error) {
 	host := r.PathValue("host")
-	return "Unbanned all exits for " + host + ".", c.o.API.ClearTarget(ctx, c.o.Namespace, host)
+	if err := c.o.API.ClearTarget(ctx, c.o.Namespace, host); err != nil {
+		return "", err
+	}
+
+	left, err := c.readStandings(ctx, host)
+	switch sentence := left.Sentence(host); {
+	case err != nil:
+		return "Lifted the blocks of " + host + ", but cannot tell which cooldowns remain: " + err.Error(), nil
+	case sentence != "":
+		return "Lifted the blocks of this site, but " + sentence + ".", nil
+	}
+	return "Unbanned all exits for " + host + ".", nil
 }
 
 // labelOf returns how the user knows a proxy.

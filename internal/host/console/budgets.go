@@ -16,7 +16,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/apiobjects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
-	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 type budgetRow struct {
@@ -106,29 +105,4 @@ func (b budgetRow) Tags() (tags []string) {
 		tags = append(tags, key+"="+string(b.Spec.Selector[key]))
 	}
 	return tags
-}
-
-// stopping returns the Budgets that are spent for every principal.
-func stopping(budgets []budgetRow) []budgetRow {
-	return slices.DeleteFunc(slices.Clone(budgets), func(b budgetRow) bool {
-		return len(b.Spec.Principals) > 0 || b.State().Tone != "bad"
-	})
-}
-
-// covered reports whether any of budgets covers p.
-func covered(p *client.Proxy, budgets []budgetRow) bool {
-	return slices.ContainsFunc(budgets, func(b budgetRow) bool { return b.covers(p) })
-}
-
-func (b budgetRow) covers(p *client.Proxy) bool {
-	if b.Namespace != p.Namespace {
-		return false
-	}
-
-	for key, value := range b.Spec.Selector {
-		if got, has := p.Attributes[key]; !has || got != string(value) {
-			return false
-		}
-	}
-	return true
 }

@@ -29,6 +29,7 @@ type feeds struct {
 	holders   *feed[[]client.Holder]
 	blocked   *feed[[]client.BlockedGroup]
 	paced     *feed[[]client.PacedTarget]
+	standings *feed[standings]
 	// troubled has the sites in trouble by host.
 	troubled      *feed[troubledSites]
 	proxyFindings *feed[[]client.ProxyFinding]
@@ -73,6 +74,8 @@ func (c *Console) newFeeds() feeds {
 		blocked:  &feed[[]client.BlockedGroup]{what: "blocked groups", fetch: c.listBlockedGroups},
 		paced:    &feed[[]client.PacedTarget]{what: "paced sites", fetch: api.PacedTargets},
 		troubled: &feed[troubledSites]{what: "current traffic", leastPause: time.Second, fetch: c.listTroubledSites},
+		standings: &feed[standings]{what: "usable exits", leastPause: time.Second,
+			fetch: func(ctx context.Context) (standings, error) { return c.readStandings(ctx, "") }},
 		proxyFindings: &feed[[]client.ProxyFinding]{what: "findings about proxies", leastPause: time.Second,
 			fetch: func(ctx context.Context) ([]client.ProxyFinding, error) {
 				status, err := api.SiteStatus(ctx)

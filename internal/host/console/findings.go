@@ -40,11 +40,7 @@ func (s *siteRow) findings() (found []finding) {
 	}
 
 	if s.Exits > 0 && s.toneOfExits() != "ok" && len(s.Blocked) == 0 {
-		cause := fmt.Sprintf("%s of %s are held back.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
-		if known := s.Now.Exits; known != nil && len(known.Causes) > 0 {
-			cause = diagnosis.SkippedProxies(known.Causes) + "."
-		}
-		note(s.toneOfExits(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
+		note(s.toneOfExits(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), s.Reasons()+".")
 	}
 
 	// Without traffic, it is normal that a pool which scales on demand has no proxy.

@@ -73,10 +73,25 @@ func (x *rig) remember(requests ...gatewayapi.RecentRequest) {
 					return r.Host != q.Site || q.Result != "" && r.Result != q.Result
 				})
 				if resp, err := x.asGateway(http.MethodPost, gatewayapi.RecentPath,
-					gatewayapi.RecentResponse{ID: q.ID, Requests: matching}); err == nil {
+					gatewayapi.RecentResponse{ID: q.ID, Requests: matching, Standings: x.standingsAt(q.Hosts)}); err == nil {
 					resp.Body.Close()
 				}
 			}
 		}
 	}()
+}
+
+func (x *rig) standingsAt(hosts []string) map[string][]gatewayapi.Standing {
+	byHost := map[string][]gatewayapi.Standing{}
+	for _, host := range hosts {
+		byHost[host] = nil
+		if s, has := x.passedOver.Load(host); has {
+			byHost[host] = []gatewayapi.Standing{s.(gatewayapi.Standing)}
+		}
+	}
+	return byHost
+}
+
+func (x *rig) inCooldown(host string, cause gatewayapi.SkipCause, proxies ...string) {
+	x.passedOver.Store(host, gatewayapi.Standing{Proxies: proxies, Access: gatewayapi.InCooldown, Cause: cause})
 }

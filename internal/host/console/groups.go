@@ -66,12 +66,24 @@ func (g *groupRow) add(p *client.Proxy) {
 	}
 }
 
+// Stop returns the Budget that has stopped the group, or nil if one of its available proxies has none.
+func (g *groupRow) Stop(known standings) (stop *budgetStop) {
+	for _, p := range g.proxies {
+		if p.Unavailable != "" {
+			continue
+		}
+		if stop = known.stopOf[p.Namespace+"/"+p.Name]; stop == nil {
+			return nil
+		}
+	}
+	return stop
+}
+
 // State says whether the group can carry traffic, whatever the site.
-func (g *groupRow) State(budgets []budgetRow) badge {
-	spent := stopping(budgets)
-	switch {
-	case !slices.ContainsFunc(g.proxies, func(p *client.Proxy) bool { return !covered(p, spent) }):
-		return badge{"Budget spent", "bad"}
+func (g *groupRow) State(known standings) badge {
+	switch stop := g.Stop(known); {
+	case stop != nil:
+		return stop.State
 	case g.Available > 0:
 		return stateAvailable
 	case g.Exhausted != "":

@@ -10,10 +10,8 @@ import (
 
 func overviewPage(v *view) any {
 	proxies, pools := fromAPI(v, v.c.feeds.proxies), poolRows(v)
-	sites := readSites(v, proxies)
+	sites := readSites(v, fromAPI(v, v.c.feeds.standings))
 	rows := sites.sorted()
-	// Counting takes time for each site, so only the first have their exits checked.
-	worst := worstFirst(sites.exits.count(notable(rows, 25)))
 	var queued int64
 	for _, row := range rows {
 		queued += row.Queued()
@@ -38,7 +36,9 @@ func overviewPage(v *view) any {
 	return map[string]any{
 		"Empty": len(proxies)+len(pools) == 0, "Available": available,
 		"Desired": desired(proxies, pools), "Leases": leases, "Open": open,
-		"Queued": queued, "Cooldowns": len(sites.cooldowns), "Sites": notable(worst, 6),
+		"Queued": queued, "Sites": notable(rows, 6),
+		"Cooldowns":   len(sites.cooldowns) + sites.standings.Count(client.StandingCooldown),
+		"LastChoices": sites.standings.Count(client.StandingLastChoice),
 		// The gateways count connections by proxy, so they include those of other principals.
 		"SeesAll":        fromAPI(v, v.c.feeds.access).Observer,
 		"Findings":       diagnosis.Proxies(peek(v, v.c.feeds.proxyFindings).value, withoutNamespace),

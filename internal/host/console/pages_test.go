@@ -46,7 +46,7 @@ func TestPages_ShowCausesAndBudgets(t *testing.T) {
 	x.shows("/", "1 of 3 desired")
 	x.shows("/pools", "4 of 10 used in the last hour", "Bans before rotation: 2", "QuotaExceeded because")
 	x.shows("/proxies/crawl/b", "Ready False Broken because", "Happened because")
-	x.shows("/sites/shop.example", "a proxy Cooldown", "shop.example has 0 usable exits. 1 of 1 exit")
+	x.shows("/sites/shop.example", "a proxy Cooldown", "shop.example has 0 usable exits. 1 exit is in cooldown")
 	x.shows("/principals", "because 1 1 1 10 10% 5 kB")
 }
 

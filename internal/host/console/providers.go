@@ -69,6 +69,6 @@ func providersPage(v *view) any {
 	return map[string]any{
 		"Providers": pageOf(v, "page", rows, 25), "Backends": pageOf(v, "backends", append(failing, ready...), 10),
 		"Vendors": pageOf(v, "vendors", vendorRows(peek(v, v.c.feeds.groups).value), 10),
-		"Today":   today(v, client.UsageByGroup), "Budgets": peek(v, v.c.feeds.budgets).value,
+		"Today":   today(v, client.UsageByGroup), "Standings": peek(v, v.c.feeds.standings).value,
 	}
 }

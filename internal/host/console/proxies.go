@@ -17,16 +17,15 @@ import (
 type badge struct{ Label, Tone string }
 
 var (
-	stateAvailable = badge{"Available", "ok"}
-	stateCooldown  = badge{"Cooldown", "warn"}
-	statePaused    = badge{"Paused", "warn"}
-	stateResting   = badge{"Resting", "warn"}
-	stateRefused   = badge{"Refused", "bad"}
-	stateStarting  = badge{"Starting", "idle"}
-	stateCordoned  = badge{"Cordoned", "idle"}
-	stateDraining  = badge{"Draining", "idle"}
-	stateUnhealthy = badge{"Unhealthy", "bad"}
-	stateFailed    = badge{"Failed", "bad"}
+	stateAvailable   = badge{"Available", "ok"}
+	stateCooldown    = badge{"Cooldown", "warn"}
+	stateLastChoice  = badge{"Last choice", "warn"}
+	stateBudgetSpent = badge{"Budget spent", "bad"}
+	stateStarting    = badge{"Starting", "idle"}
+	stateCordoned    = badge{"Cordoned", "idle"}
+	stateDraining    = badge{"Draining", "idle"}
+	stateUnhealthy   = badge{"Unhealthy", "bad"}
+	stateFailed      = badge{"Failed", "bad"}
 )
 
 // stateOf ignores cooldowns.
@@ -57,6 +56,8 @@ type proxyRow struct {
 	Usage     client.Usage
 	Cooldowns []client.Cooldown
 	HeldBack  []heldBack
+	// Stop is nil unless a Budget has stopped the proxy.
+	Stop *budgetStop
 	// Traits are what the gateways have found, such as flaky.
 	Traits []client.ProxyFinding
 }
@@ -75,20 +76,22 @@ func proxyRows(v *view) []*proxyRow {
 		traits[key] = append(traits[key], f)
 	}
 
-	rows, held := make([]*proxyRow, len(proxies)), peek(v, v.c.feeds.troubled).value.heldBack
+	rows, standings := make([]*proxyRow, len(proxies)), peek(v, v.c.feeds.standings).value
 	for i := range proxies {
 		p := &proxies[i]
 		key := p.Namespace + "/" + p.Name
 		r := &proxyRow{
 			Proxy: p, Key: key, State: stateOf(p), Usage: usage[key],
-			Cooldowns: cooldowns[key], HeldBack: held[key], Traits: traits[key],
+			Cooldowns: cooldowns[key], HeldBack: standings.heldBackOf[key], Stop: standings.stopOf[key], Traits: traits[key],
 		}
 		switch rows[i] = r; {
 		case r.State != stateAvailable:
+		case r.Stop != nil:
+			r.State = r.Stop.State
 		case len(r.Cooldowns) > 0:
 			r.State = stateCooldown
 		case len(r.HeldBack) > 0:
-			r.State = r.HeldBack[0].State
+			r.State = r.HeldBack[0].State()
 		}
 	}
 	return rows
@@ -136,19 +139,19 @@ func proxiesPage(v *view) any {
 	rows, terms := proxyRows(v), searchTerms(v.Query.Get("q"))
 	known := len(rows)
 	rows = slices.DeleteFunc(rows, func(r *proxyRow) bool { return !r.matches(terms) })
-	found, counts, wanted := len(rows), map[badge]int{}, v.Query.Get("state")
+	found, counts, wanted := len(rows), map[string]int{}, v.Query.Get("state")
 	for _, r := range rows {
-		counts[r.State]++
+		counts[r.State.Label]++
 	}
 
-	counts[stateAvailable] += counts[stateCooldown] + counts[statePaused] + counts[stateResting] + counts[stateRefused]
+	counts[stateAvailable.Label] += counts[stateCooldown.Label] + counts[stateLastChoice.Label] + counts[stateBudgetSpent.Label]
 	var filters []stateFilter
 	for _, state := range []badge{
-		stateAvailable, stateCooldown, statePaused, stateResting, stateRefused,
+		stateAvailable, stateCooldown, stateLastChoice, stateBudgetSpent,
 		stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining,
 	} {
-		if counts[state] > 0 || strings.EqualFold(state.Label, wanted) {
-			filters = append(filters, stateFilter{state, counts[state]})
+		if counts[state.Label] > 0 || strings.EqualFold(state.Label, wanted) {
+			filters = append(filters, stateFilter{state, counts[state.Label]})
 		}
 	}
 

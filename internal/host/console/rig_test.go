@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -54,6 +55,8 @@ type rig struct {
 	apiURL string
 	// standby makes the API respond as it does while there is no leader.
 	standby atomic.Bool
+	// passedOver has, by host, the gatewayapi.Standing that the gateway of remember states.
+	passedOver sync.Map
 	// attention is what needs attention. It must not change once the console serves.
 	attention []attention.Item
 

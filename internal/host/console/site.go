@@ -29,8 +29,9 @@ func resultFilters() []string { return []string{"", "banned", "rate_limited", "f
 // siteFeeds are what only the page of one site needs.
 type siteFeeds struct {
 	pastFeeds
-	exits   *feed[client.Activity]
-	current *feed[client.Activity]
+	exits     *feed[client.Activity]
+	current   *feed[client.Activity]
+	standings *feed[standings]
 	// history is by window.Name, and requests by result.
 	history  map[string]*feed[[]client.UsageStep]
 	requests map[string]*feed[client.RecentRequests]
@@ -53,10 +54,12 @@ func (c *Console) newSiteFeeds(host string) *siteFeeds {
 			return now, err
 		}}
 
-	f.current = &feed[client.Activity]{what: "usable exits", leastPause: time.Second,
+	f.current = &feed[client.Activity]{what: "current traffic", leastPause: time.Second,
 		fetch: func(ctx context.Context) (client.Activity, error) {
-			return c.o.API.Activity(ctx, client.ActivityQuery{Site: host, Exits: true})
+			return c.o.API.Activity(ctx, client.ActivityQuery{Site: host})
 		}}
+	f.standings = &feed[standings]{what: "usable exits", leastPause: time.Second,
+		fetch: func(ctx context.Context) (standings, error) { return c.readStandings(ctx, host) }}
 
 	for _, w := range windows() {
 		f.history[w.Name] = &feed[[]client.UsageStep]{what: "traffic history",
@@ -153,8 +156,8 @@ type siteGroup struct {
 }
 
 // State says whether the group can carry the site's traffic.
-func (g siteGroup) State(budgets []budgetRow) badge {
-	switch state := g.groupRow.State(budgets); {
+func (g siteGroup) State(known standings) badge {
+	switch state := g.groupRow.State(known); {
 	case g.byVendor:
 		return badge{"Not allowed", "bad"}
 	case !g.NextTrial.IsZero():
@@ -190,7 +193,7 @@ func siteGroups(
 		block := blocks[g.Key]
 		row := siteGroup{groupRow: g, NextTrial: block.NextTrialAt, byVendor: block.ByVendor, Requests: requests[g.Key]}
 		for _, p := range g.proxies {
-			if p.Unavailable == "" && cooling[name{p.Namespace, p.Name}] {
+			if p.Unavailable == "" && (cooling[name{p.Namespace, p.Name}] || site.standings.isInCooldown(p.Namespace+"/"+p.Name)) {
 				row.Cooling++
 			}
 		}
@@ -218,22 +221,21 @@ func sitePage(v *view) any {
 
 	f := v.c.siteFeeds.get(host, v.c.newSiteFeeds)
 	result := chosen(resultFilters(), func(r string) bool { return r == v.Query.Get("result") })
-	all := readSites(v, fromAPI(v, v.c.feeds.proxies))
+	all := readSites(v, fromAPI(v, f.standings))
 	site := all.row(host)
-	if own := fromAPI(v, f.current); len(own.Rows) > 0 { // The list of all sites leaves out an idle one.
+	if own := fromAPI(v, f.current); len(own.Rows) > 0 { // The list of all sites has only the busiest.
 		site.Now = &own.Rows[0]
 	}
 
-	all.exits.count([]*siteRow{site})
 	cooldowns := all.cooldownsWhere(policy.Target{Host: host}.CoveredBy)
 	now := fromAPI(v, f.exits)
 	return map[string]any{
 		"Site": site, "Findings": append(site.findings(), site.Trouble.poolFindings(v)...),
 		"Now": now, "Today": today(v, client.UsageBySite),
-		"Timeline": newTimeline(readAPI(v, f.history[v.Window.Name]), v.Window.length, v.Window.siteStep),
-		"Groups":   pageOf(v, "groups", siteGroups(fromAPI(v, v.c.feeds.groups), site, cooldowns, now.Total.Groups), 8),
-		"Budgets":  peek(v, v.c.feeds.budgets).value, "Cooldowns": pageOf(v, "cooldowns", cooldowns, 10),
-		"HeldBack": pageOf(v, "held", v.c.heldBackAt(site.Now), 10),
+		"Timeline":  newTimeline(readAPI(v, f.history[v.Window.Name]), v.Window.length, v.Window.siteStep),
+		"Groups":    pageOf(v, "groups", siteGroups(fromAPI(v, v.c.feeds.groups), site, cooldowns, now.Total.Groups), 8),
+		"Standings": all.standings, "Cooldowns": pageOf(v, "cooldowns", cooldowns, 10),
+		"HeldBack": pageOf(v, "held", all.standings.heldBack, 10),
 		"Hours":    pageOf(v, "hours", fromAPI(v, f.hours), pastRows),
 		"Events":   pageOf(v, "events", fromAPI(v, f.events), pastRows),
 		"Recent":   fromAPI(v, f.requests[result]), "Result": result, "Results": resultFilters(),

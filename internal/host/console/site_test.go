@@ -104,14 +104,15 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 		Result: gatewayapi.Failed, Status: 503, Error: "budget_exhausted",
 	})
 
+	x.inCooldown("shop.example", gatewayapi.SkipsRefused, "crawl/own-1", "crawl/own-2")
 	x.open(nil)
-	page := x.shows("/sites/shop.example", "shop.example blocks the pool own.",
+	page := x.shows("/sites/shop.example", "shop.example blocks the pool own",
 		"shop.example blocks 20% of the requests.",
 		"Blocked responses 40% 1.50 tries a request 20 requests ended blocked",
 		"Usable exits 1 of 3", "Cost today 0.8200 10.2500 per 1,000 pages",
 		"OK 80, Rate limited 5, Banned or forbidden 15", "Blocked 60, Normal 90",
 		"Pace in the namespace crawl Rate limit – none is set",
-		"own pool Blocked trial in 5h 0% 0 of 2 0 – acme source Available 100% – 1 4 per GB",
+		"own pool Blocked trial in 5h 0% 2 of 2 0 – acme source Available 100% – 1 4 per GB",
 		"gate.proxies.test:3128 100 40% 250 ms",
 		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit refused gate.proxies.test:3128 1234 200 50 ms 250 ms default cart moved: rejected",
 		"CONNECT shop.example Failed 503 budget_exhausted No proxy")
@@ -123,8 +124,8 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 		t.Error("the filter lets a good request through")
 	}
 
-	x.shows("/sites", "shop.example 1 of 3 100 – 0% 20% 1.50",
-		"per exit, learned", "205 MB 0 0.8200", "shop.example pool/own crawl 5h")
+	x.shows("/sites", "shop.example 1 of 3 100 – 0% 40% 1.50",
+		"per exit, learned", "205 MB 2 0.8200", "shop.example pool/own crawl 5h")
 	x.shows("/sites/news.example", "25% of the requests to news.example fail.",
 		"Not inspected 30, Failed 10", "Only inspected requests show this")
 	x.shows("/sites/quiet.example", "Usable exits 3 of 3", "No exit is in use", "no such request")
@@ -192,8 +193,10 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 	x.shows("/proxies/crawl/gate", "Tier 1, at 4 per GB")
 	x.shows("/proxies?q=pool%3Down", "All 2")
 
-	x.putBudget("tight", v1alpha1.BudgetReasonSpent,
-		v1alpha1.BudgetSpec{Selector: acme, Period: "Day", MaxCost: "0"}, v1alpha1.BudgetStatus{})
+	x.remember()
+	x.passedOver.Store(gatewayapi.EveryHost, gatewayapi.Standing{
+		Proxies: []string{"crawl/gate"}, Access: gatewayapi.Excluded, Cause: gatewayapi.SkipsForBudget, Budget: "crawl/tight",
+	})
 	x.shows("/providers", "acme crawl Budget spent")
 	x.shows("/sites/news.example", "Usable exits 2 of 3", "own pool Available", "acme source Budget spent")
 
@@ -360,18 +363,16 @@ func TestSite_CountsNoPausedExitAsUsableAndNamesListedOnesByAddress(t *testing.T
 	t.Parallel()
 	x := newRig(t)
 	listed := func(p *fleet.Proxy) { p.Source = "list" }
-	paused, banned := x.put("a", "192.0.2.1", listed), x.put("b", "192.0.2.2", listed)
+	x.put("a", "192.0.2.1", listed)
+	banned := x.put("b", "192.0.2.2", listed)
 	x.put("c", "192.0.2.3", listed)
 	x.ban(banned, "shop.example")
 
 	report := gatewayapi.Report{Findings: []gatewayapi.Finding{
 		{Namespace: "crawl", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.Testing, Exits: 2},
 	}}
-	for _, p := range []*fleet.Proxy{paused, banned} {
-		report.Pauses = append(report.Pauses, gatewayapi.Pause{
-			Namespace: "crawl", Site: "shop.example", Exit: p.LeaseKey().ID(), Principal: "default",
-		})
-	}
+	x.remember()
+	x.inCooldown("shop.example", gatewayapi.SkipsPaused, "crawl/a")
 
 	go wait.Until(func() {
 		if resp, err := x.asGateway(http.MethodPost, gatewayapi.ReportPath, report); err == nil {
@@ -382,4 +383,22 @@ func TestSite_CountsNoPausedExitAsUsableAndNamesListedOnesByAddress(t *testing.T
 	x.open(nil)
 	x.shows("/sites/shop.example", "has refused 2 exits", "Usable exits 1 of 3",
 		"shop.example b.proxies.test:3128 192.0.2.2 Banned")
+}
+
+func TestUnban_SaysWhichCooldownsRemain(t *testing.T) {
+	x := newRig(t)
+	a := x.put("a", "192.0.2.1")
+	x.put("b", "192.0.2.2")
+	x.ban(a, "shop.example")
+	x.ban(a, "")
+	x.open(nil)
+
+	for path, want := range map[string]string{
+		"/sites/shop.example/unban": "but shop.example can use 1 of 2 exits: 1 exit is in cooldown for all sites.",
+		"/proxies/crawl/a/clear":    "It remains in cooldown for all sites.",
+	} {
+		if got := x.act(http.StatusOK, path, "target=shop.example"); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %q, want it to end with %q", path, got, want)
+		}
+	}
 }

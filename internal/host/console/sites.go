@@ -18,13 +18,14 @@ var idle client.ActivityRow
 
 type siteRow struct {
 	client.Usage
-	// Cooldowns counts those that name the site itself.
+	// Cooldowns counts the cooldowns and last choices that name the site itself.
 	Cooldowns int
-	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available
-	// proxies. Both are 0 unless counted is set.
-	Usable, Exits int
-	counted       bool
-	Blocked       []client.BlockedGroup
+	// SiteStanding counts the site's exits. It is zero unless counted is set.
+	client.SiteStanding
+	counted bool
+	// standings has the reasons for those counts.
+	standings *standings
+	Blocked   []client.BlockedGroup
 	// Pacing has an entry for each namespace in which the site is paced, and for each paced section.
 	Pacing []client.PacedTarget
 	// Trouble is nil unless the site is in trouble now.
@@ -42,6 +43,9 @@ func (s *siteRow) Queue() *client.PacedTarget {
 		return cmp.Compare(a.WaitSeconds, b.WaitSeconds)
 	}))
 }
+
+// Reasons says why the site cannot use all exits, or is empty.
+func (s *siteRow) Reasons() string { return s.standings.Reasons(s.Key) }
 
 // RefusesAll reports whether the site has rejected every request that has not failed. Its exits
 // need not be in cooldown then.
@@ -90,12 +94,12 @@ func (s *siteRow) Named() bool { return s.Key != gatewayapi.Other }
 type sites struct {
 	byHost    map[string]*siteRow
 	cooldowns []client.Cooldown
-	exits     *exitCounter
+	standings standings
 }
 
-func readSites(v *view, proxies []client.Proxy) *sites {
-	s := &sites{cooldowns: fromAPI(v, v.c.feeds.cooldowns)}
-	s.exits = newExitCounter(proxies, s.cooldowns, peek(v, v.c.feeds.budgets).value)
+// readSites counts the exits of each site by known.
+func readSites(v *view, known standings) *sites {
+	s := &sites{cooldowns: fromAPI(v, v.c.feeds.cooldowns), standings: known}
 	traffic := fromAPI(v, v.usage().byTarget)
 	s.byHost = make(map[string]*siteRow, len(traffic)+len(s.cooldowns))
 
@@ -109,6 +113,11 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 	for _, cd := range s.cooldowns {
 		if cd.Target != "" {
 			s.row(cd.Target).Cooldowns++
+		}
+	}
+	for _, held := range known.heldBack {
+		if held.Target != "" {
+			s.row(held.Target).Cooldowns++
 		}
 	}
 	for _, p := range fromAPI(v, v.c.feeds.paced) {
@@ -130,7 +139,11 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 // row returns the row of a host, which it adds if there is none.
 func (s *sites) row(host string) *siteRow {
 	if s.byHost[host] == nil {
-		s.byHost[host] = &siteRow{Key: host, Now: &idle}
+		row := &siteRow{Key: host, Now: &idle, standings: &s.standings}
+		if row.Named() {
+			row.SiteStanding, row.counted = s.standings.Site(host)
+		}
+		s.byHost[host] = row
 	}
 	return s.byHost[host]
 }
@@ -184,13 +197,16 @@ func sortSites(rows []*siteRow, order string) {
 }
 
 func sitesPage(v *view) any {
-	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), nameSearchOf(v)
+	s, search := readSites(v, fromAPI(v, v.c.feeds.standings)), nameSearchOf(v)
 	rows := slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !search.matches(r.Key) })
 	sortSites(rows, v.Query.Get("sort"))
 	page := pageOf(v, "page", rows, 25)
-	s.exits.count(page.Rows)
 	cooldowns := s.cooldownsWhere(func(target string) bool {
 		return search.matches(target) || policy.Target{Host: search.host}.CoveredBy(target)
+	})
+
+	held := slices.DeleteFunc(slices.Clone(s.standings.heldBack), func(h heldBack) bool {
+		return h.Target != "" && !search.matches(h.Target)
 	})
 
 	var blocked []client.BlockedGroup
@@ -210,6 +226,6 @@ func sitesPage(v *view) any {
 	return map[string]any{
 		"Troubled": troubled, "NeverServed": fromAPI(v, v.c.feeds.troubled).neverServed,
 		"Sites": page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25),
-		"Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
+		"Cooldowns": pageOf(v, "cooldowns", cooldowns, 25), "HeldBack": pageOf(v, "held", held, 25),
 	}
 }

@@ -31,13 +31,11 @@ type troubledSites struct {
 	neverServed string
 	// now has the current traffic of all sites, by host.
 	now map[string]*client.ActivityRow
-	// heldBack is by the namespace/name of the proxy.
-	heldBack map[string][]heldBack
 }
 
 func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) {
 	const mostSites = 1000
-	now, err := c.o.API.Activity(ctx, client.ActivityQuery{Limit: mostSites, Exits: true})
+	now, err := c.o.API.Activity(ctx, client.ActivityQuery{Limit: mostSites})
 	if err != nil {
 		return troubledSites{}, err
 	}
@@ -57,10 +55,7 @@ func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) 
 	}
 
 	total := diagnosis.InNamespace(now.Total, c.o.Namespace)
-	return troubledSites{
-		byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings), now: byHost,
-		heldBack: c.heldBackByProxy(now.Rows),
-	}, nil
+	return troubledSites{byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings), now: byHost}, nil
 }
 
 // poolFindings says why the pools that the site has used up do not replace their members. t can be nil.

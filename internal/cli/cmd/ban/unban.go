@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -38,8 +39,8 @@ func NewUnban(f *factory.Factory, forgetInJobs ForgetInJobs) *cobra.Command {
 		Use:   "unban [PROXY | EXIT-ADDRESS]",
 		Short: "End cooldowns",
 		Long: `End the cooldowns of one exit, those for one site, or those of one exit for one
-site. Gateways also try the exits again that they have quarantined, and the pools
-and lists that the site has blocked. With --target, the rate that was learned
+site. Gateways also return to their last choices, and to the pools and lists that
+the site has blocked. With --target, the rate that was learned
 for the site is forgotten, and the warning of an unknown block page ends. If the
 site is still down, its requests then fail at once instead of holding the crawl.
 With --target alone, your jobs that are not running forget the site too.`,
@@ -112,25 +113,28 @@ func (o *UnbanOptions) unban(ctx context.Context) error {
 		return err
 	}
 
-	ended, wider := compareCooldowns(before, after, o.target)
-	fmt.Fprintf(o.Out, "Ended %s.\n", output.Counted(ended, "cooldown", "cooldowns"))
-	if o.target != "" {
-		fmt.Fprintf(o.Notes, "The gateways also forget the pauses, blocked groups and learned rates of %s, "+
-			"and no longer hold requests if it is down.\n", o.target)
+	fmt.Fprintf(o.Out, "Ended %s.\n", output.Counted(countEnded(before, after, o.target), "cooldown", "cooldowns"))
+	if o.target == "" {
+		return nil
 	}
 
-	if wider > 0 {
-		fmt.Fprintf(o.Notes, "%s for a parent domain or for every site; see epx get cooldowns.\n",
-			output.Counted(wider, "cooldown remains", "cooldowns remain"))
+	fmt.Fprintf(o.Notes, "The gateways also forget the blocks and the learned rates of %s, "+
+		"and no longer hold requests if it is down.\n", o.target)
+	left, err := c.Standings(ctx, client.StandingsQuery{Site: o.target, Namespace: o.Namespace()})
+	if err != nil {
+		output.Warn(o.Notes, "cannot tell which cooldowns remain: "+err.Error())
+	}
+	if sentence := diagnosis.NewStandings(left, o.Installation.Shorten).Sentence(o.target); sentence != "" {
+		fmt.Fprintf(o.Notes, "Now %s; see epx get cooldowns.\n", output.Printable(sentence, ""))
 	}
 	return nil
 }
 
 type cooldownName struct{ namespace, proxy, target string }
 
-// compareCooldowns counts the cooldowns for target that have ended, and the wider ones that remain.
-// Those of other sites can end at the same time, so they are left out.
-func compareCooldowns(before, after map[cooldownName]struct{}, target string) (ended, wider int) {
+// countEnded counts the cooldowns for target that have ended. Those of other sites can end at the same
+// time, so they are left out.
+func countEnded(before, after map[cooldownName]struct{}, target string) (ended int) {
 	covers := policy.Target{Host: target}.CoveredBy
 	for cd := range before {
 		_, remains := after[cd]
@@ -138,13 +142,7 @@ func compareCooldowns(before, after map[cooldownName]struct{}, target string) (e
 			ended++
 		}
 	}
-
-	for cd := range after {
-		if target != "" && cd.target != target && covers(cd.target) {
-			wider++
-		}
-	}
-	return ended, wider
+	return ended
 }
 
 // cooldownsOf returns the cooldowns of proxies, or of all proxies if that is nil.

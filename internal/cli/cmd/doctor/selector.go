@@ -177,26 +177,19 @@ func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
 
 // countSetAside counts the proxies that the gateways would not pick for host.
 func (d *doctor) countSetAside(ctx context.Context, host string, proxies []client.Proxy) (count int, _ error) {
-	activity, err := d.client.Activity(ctx, client.ActivityQuery{Site: host, Exits: true})
+	standings, err := d.client.Standings(ctx, client.StandingsQuery{Site: host})
 	if err != nil {
 		return 0, err
 	}
-	if len(activity.Rows) == 0 {
-		return 0, nil
-	}
 
-	row := &activity.Rows[0]
-	unusable, blocked := row.PausedProxies, row.BlockedGroups // Only these are known if no gateway has responded.
-	if row.Exits != nil {
-		unusable, blocked = row.Exits.Unusable, nil
-	}
-
-	names := sets.New(unusable...)
-	for _, p := range proxies {
-		hasProxy := func(g client.BlockedGroup) bool {
-			return g.Namespace == p.Namespace && g.Group == cmp.Or(p.Group, "proxy/"+p.Name)
+	names := sets.New[string]()
+	for _, s := range standings.Proxies {
+		if !s.OpenToOthers {
+			names.Insert(s.Proxy)
 		}
-		if names.Has(p.Namespace+"/"+p.Name) || slices.ContainsFunc(blocked, hasProxy) {
+	}
+	for _, p := range proxies {
+		if names.Has(p.Namespace + "/" + p.Name) {
 			count++
 		}
 	}

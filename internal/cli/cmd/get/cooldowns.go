@@ -3,6 +3,9 @@ package get
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,6 +13,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // CooldownsOptions are the inputs of epx get cooldowns.
@@ -24,9 +30,9 @@ func NewCooldowns(f *factory.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cooldowns", Aliases: []string{"cooldown", "bans"},
 		Short: "List the exits that are in cooldown, and for which sites", Args: cmdline.NoArguments,
-		Long: `List the exits that are in cooldown, and for which sites. Exits that are paused,
-resting or refused follow. They have no end, because they return once the site
-serves them. A refusal is remembered for a week.`,
+		Long: `List the exits that are in cooldown, and for which sites. A cooldown without an
+end lasts until a test request gets a page. The last choices follow, which a site
+gets only if no other exit is left. A ban is remembered for a week.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCooldowns(cmd.Context(), o) },
 	}
 	cmd.Flags().StringVar(&o.target, "target", "", "list only the cooldowns that apply to this `HOST`")
@@ -41,6 +47,9 @@ type cooldownItem struct {
 	Target      string    `json:"target,omitempty"`
 	Result      string    `json:"result"`
 	Until       time.Time `json:"until,omitzero"`
+	Standing    string    `json:"standing"`
+	// Principals are those for which the standing holds, unless it holds for all.
+	Principals []string `json:"principals,omitempty"`
 }
 
 func runCooldowns(ctx context.Context, o *CooldownsOptions) error {
@@ -62,24 +71,60 @@ func runCooldowns(ctx context.Context, o *CooldownsOptions) error {
 	var items []cooldownItem
 	for _, cd := range cooldowns {
 		items = append(items, cooldownItem{
-			cd.Namespace + "/" + cd.Name, cd.Address, cd.ExitAddress, cd.Target, string(cd.Result), cd.Until,
+			Proxy: cd.Namespace + "/" + cd.Name, Address: cd.Address, ExitAddress: cd.ExitAddress, Target: cd.Target,
+			Result: string(cd.Result), Until: cd.Until, Standing: client.StandingCooldown,
 		})
 	}
 
-	avoided, err := readAvoided(ctx, o, c, target)
+	all, err := c.Standings(ctx, client.StandingsQuery{Site: target, Namespace: o.Namespace()})
 	if err != nil {
-		output.Warn(o.Notes, "the list may lack paused and refused exits: "+err.Error())
+		output.Warn(o.Notes, "the list lacks what only the gateways know: "+err.Error())
 	}
-	items = append(items, withoutListed(avoided, items)...)
+	standings := diagnosis.NewStandings(all, o.Installation.Shorten)
+	for _, p := range standings.AfterBlocks() {
+		items = append(items, cooldownItem{
+			Proxy: p.Proxy, Address: p.Address, ExitAddress: p.ExitAddress, Target: p.Target,
+			Result: p.Cause, Until: p.Until, Standing: p.Standing, Principals: p.Principals,
+		})
+	}
 
-	return output.List(o.Streams, items, "There are no cooldowns.", "PROXY EXIT TARGET RESULT ENDS ADDRESS", func(cd cooldownItem) []any {
-		var ends string
-		if !cd.Until.IsZero() {
-			ends = output.Remaining(cd.Until)
+	defer noteUnlisted(o.Notes, standings, target)
+	return output.List(o.Streams, items, "There are no cooldowns.", "PROXY EXIT TARGET RESULT ENDS ADDRESS STANDING",
+		func(cd cooldownItem) []any {
+			var ends string
+			if !cd.Until.IsZero() {
+				ends = output.Remaining(cd.Until)
+			}
+			standing := diagnosis.StandingInWords(cd.Standing)
+			if len(cd.Principals) > 0 {
+				standing += " for " + strings.Join(cd.Principals, ", ")
+			}
+			return []any{
+				o.Installation.Shorten(cd.Proxy), cd.ExitAddress, cmp.Or(cd.Target, "*"),
+				cmp.Or(resultWords[gatewayapi.SkipCause(cd.Result)], cd.Result), ends, cd.Address, standing,
+			}
+		})
+}
+
+// resultWords has what has happened to an exit that the gateways pass over.
+var resultWords = map[gatewayapi.SkipCause]string{
+	gatewayapi.SkipsRefused: "blocked", gatewayapi.SkipsPaused: "blocked", gatewayapi.SkipsResting: "blocked",
+	gatewayapi.SkipsFailing: "failed",
+}
+
+// noteUnlisted says what else keeps target from its exits, and which sites the list may lack.
+func noteUnlisted(w io.Writer, standings diagnosis.Standings, target string) {
+	if site, _ := standings.Site(target); site.Excluded > 0 {
+		fmt.Fprintln(w, output.Printable(standings.Sentence(target), "")+".")
+	}
+
+	unchecked := 0
+	for _, site := range standings.Sites {
+		if site.Unchecked && site.Target != "" {
+			unchecked++
 		}
-		return []any{
-			o.Installation.Shorten(cd.Proxy), cd.ExitAddress,
-			cmp.Or(cd.Target, "*"), cd.Result, ends, cd.Address,
-		}
-	})
+	}
+	if unchecked > 0 && target == "" {
+		fmt.Fprintf(w, "No gateway has examined %s; --target asks about one.\n", output.Counted(unchecked, "site", "sites"))
+	}
 }

@@ -36,7 +36,7 @@
 // Shortlists (shortlists.go) keep a search short where many exits are held back, and only the first
 // requests of a wait queue (wait_queues.go) search at all.
 //
-// A request for a paced site is then queued (turn.go). usable.go reads the same table for epx
+// A request for a paced site is then queued (turn.go). views.go reads the same table for epx
 // and the console.
 //
 // Only the methods of Manager, Search, Try, SecondTries and Check take the mutex, and the

@@ -25,7 +25,13 @@ func (c *candidates) recallRate() {
 
 // wasRefusedEarlier reports whether p is tried last, because the site has refused it in an earlier crawl.
 func (c *candidates) wasRefusedEarlier(p *inventory.Proxy) bool {
-	return !c.m.recall.IsEmpty() && c.m.recall.TriesLast(c.crawlIn(p.Spec.Namespace), p.Spec.ID, c.now)
+	switch {
+	case c.m.recall.IsEmpty():
+		return false
+	case c.request.isHypothetical:
+		return c.m.recall.WouldTryLast(c.crawlIn(p.Spec.Namespace), p.Spec.ID, c.now)
+	}
+	return c.m.recall.TriesLast(c.crawlIn(p.Spec.Namespace), p.Spec.ID, c.now)
 }
 
 func crawlOf(t *Try) gatewayapi.Crawl {

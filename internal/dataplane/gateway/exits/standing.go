@@ -90,23 +90,18 @@ const (
 	forViews = ^(unseen | unwanted | needsLease | tooCostly | stalled)
 )
 
-// access says what an obstacle means for a request.
-type access uint8
-
+// These say what an obstacle means for a request.
 const (
-	open access = iota
-	// lastChoice lets a request use the exit only if no other exit of its tier is open.
-	lastChoice
-	// held keeps requests from the exit until a time, or until a test request has got a page.
-	held
-	// excluded keeps the request from the exit, whatever the site does.
-	excluded
+	open       gatewayapi.Access = ""
+	lastChoice                   = gatewayapi.LastChoice
+	held                         = gatewayapi.InCooldown
+	excluded                     = gatewayapi.Excluded
 )
 
 // standingRow is one reason for which an exit is not open for a request.
 type standingRow struct {
 	obstacle obstacle
-	access   access
+	access   gatewayapi.Access
 	// shownAs is the cause that users are told. It is empty for an obstacle that only one client or
 	// request can meet.
 	shownAs gatewayapi.SkipCause

@@ -3,6 +3,7 @@
 package recall
 
 import (
+	"maps"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -21,10 +22,14 @@ const (
 // Table has the operator's memory. The zero value remembers nothing.
 type Table struct {
 	crawls map[gatewayapi.Crawl]*crawl
+	// refusedAt has, by namespace and then by site, the principals for which an exit was refused there.
+	refusedAt map[string]map[string][]string
 }
 
 type crawl struct {
 	remembered gatewayapi.SiteMemory
+	// refused has the place of each exit in remembered.Refused.
+	refused map[string]int
 	// began is the time of the first request of the present crawl, and last that of its latest.
 	began, last time.Time
 	// places has the place of each exit in the order in which they return. It has only the exits
@@ -43,6 +48,7 @@ func (t *Table) IsEmpty() bool { return len(t.crawls) == 0 }
 // Set replaces the memory. Outside a snapshot, a new entry comes from a crawl that is under way.
 func (t *Table) Set(m *gatewayapi.Memory, isSnapshot bool, now time.Time) {
 	next := make(map[gatewayapi.Crawl]*crawl, len(m.Sites))
+	t.refusedAt = map[string]map[string][]string{}
 	for _, site := range m.Sites {
 		c := t.crawls[site.Crawl]
 		switch {
@@ -52,21 +58,43 @@ func (t *Table) Set(m *gatewayapi.Memory, isSnapshot bool, now time.Time) {
 		default:
 			c = &crawl{last: now}
 		}
-		c.remembered = site
-		c.dropForgottenExits()
+		c.remember(site)
 		next[site.Crawl] = c
+		if len(site.Refused) > 0 {
+			t.addRefusal(site.Crawl)
+		}
 	}
 	t.crawls = next
 }
 
-func (c *crawl) dropForgottenExits() {
-	kept := map[string]int{}
-	for _, id := range c.remembered.Refused {
-		if place, has := c.places[id]; has {
-			kept[id] = place
+func (t *Table) addRefusal(c gatewayapi.Crawl) {
+	if t.refusedAt[c.Namespace] == nil {
+		t.refusedAt[c.Namespace] = map[string][]string{}
+	}
+	t.refusedAt[c.Namespace][c.Site] = append(t.refusedAt[c.Namespace][c.Site], c.Principal)
+}
+
+// remember also drops the exits that the operator has forgotten from the present crawl.
+func (c *crawl) remember(site gatewayapi.SiteMemory) {
+	c.remembered, c.refused = site, make(map[string]int, len(site.Refused))
+	for place, id := range site.Refused {
+		c.refused[id] = place
+	}
+	maps.DeleteFunc(c.places, func(id string, _ int) bool {
+		_, isRemembered := c.refused[id]
+		return !isRemembered
+	})
+}
+
+// Principals returns those for which a site has refused an exit. siteIn gives its key in a namespace.
+func (t *Table) Principals(siteIn func(namespace string) string) map[string]bool {
+	principals := map[string]bool{}
+	for namespace, bySite := range t.refusedAt {
+		for _, principal := range bySite[siteIn(namespace)] {
+			principals[principal] = true
 		}
 	}
-	c.places = kept
+	return principals
 }
 
 // Request notes a request. If that begins a crawl, it returns the remembered rate, which can be nil.
@@ -80,10 +108,7 @@ func (t *Table) Request(key gatewayapi.Crawl, now time.Time) *gatewayapi.Learned
 		return nil
 	}
 
-	*c = crawl{remembered: c.remembered, began: now, last: now, places: map[string]int{}}
-	for place, id := range c.remembered.Refused {
-		c.places[id] = place
-	}
+	*c = crawl{remembered: c.remembered, refused: c.refused, began: now, last: now, places: maps.Clone(c.refused)}
 	c.awaitsRejection = c.remembered.Rate != nil
 	return c.remembered.Rate
 }
@@ -105,6 +130,15 @@ func (t *Table) TriesLast(key gatewayapi.Crawl, id string, now time.Time) bool {
 	}
 	place, wasRefused := c.places[id]
 	return wasRefused && place >= int(now.Sub(c.began)/retryInterval)+returnsPerPage*c.served
+}
+
+// WouldTryLast is TriesLast for a request that is not made, and that may begin a crawl.
+func (t *Table) WouldTryLast(key gatewayapi.Crawl, id string, now time.Time) bool {
+	if c := t.crawls[key]; c != nil && now.Sub(c.last) >= pace.CrawlGap {
+		_, wasRefused := c.refused[id]
+		return wasRefused
+	}
+	return t.TriesLast(key, id, now)
 }
 
 // Served notes a page through the proxy with that ID, and reports whether an earlier crawl had found

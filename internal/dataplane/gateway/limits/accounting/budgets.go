@@ -2,6 +2,7 @@ package accounting
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -114,6 +115,20 @@ func (b *Budgets) Bars(p Payer, now time.Time) (bars policy.Bars) {
 		}
 	}
 	return bars
+}
+
+// OnePrincipalOfEachClosed returns, for each Budget that names principals and allows no spending now,
+// the first of them.
+func (b *Budgets) OnePrincipalOfEachClosed(now time.Time) (principals []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, e := range b.entries {
+		if len(e.spec.Principals) > 0 && e.account.Status(now).State != budget.Open {
+			principals = append(principals, e.spec.Principals[0])
+		}
+	}
+	slices.Sort(principals)
+	return slices.Compact(principals)
 }
 
 // Spending returns the spending of each Budget, for a report to the operator. If onlyIfDue is set,

@@ -185,6 +185,39 @@ func (l *Log) Search(q gatewayapi.RecentQuery, now time.Time) *gatewayapi.Recent
 	return resp
 }
 
+// Requesters returns, for each host of an observer's query, the principals with a request to it in the
+// log. It takes the mutex once for each principal.
+func (l *Log) Requesters(q *gatewayapi.RecentQuery) map[string][]string {
+	if q.Principal != "" {
+		return nil
+	}
+
+	byHost := make(map[string][]string, len(q.Hosts))
+	for _, host := range q.Hosts {
+		byHost[host] = nil
+	}
+	principals, _ := l.principals()
+	for _, principal := range principals {
+		l.addRequester(principal, byHost)
+	}
+	return byHost
+}
+
+func (l *Log) addRequester(principal string, byHost map[string][]string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	own := l.byPrincipal[principal]
+	for _, r := range []*ring{&own.smooth, &own.troubled} {
+		for i := range r.entries {
+			host := r.entries[i].host
+			if known, isWanted := byHost[string(host)]; isWanted && !slices.Contains(known, principal) {
+				byHost[string(host)] = append(known, principal)
+			}
+		}
+	}
+}
+
 // principals returns the principals that have requests in the log, and the sequence number of the
 // last request that has ended.
 func (l *Log) principals() (names []string, last uint64) {
