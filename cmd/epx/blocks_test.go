@@ -75,7 +75,7 @@ func statusShowsABlockedCrawl(u *user) {
 		return nil
 	})
 	for _, text := range []string{
-		" banned or forbidden, 0 rate limited", host + " blocks the pool de; the next trial is at",
+		" banned or forbidden, 0 rate limited", host + " blocks the pool de; the next test request is at",
 	} {
 		u.expect(0, text, "status")
 	}

@@ -35,7 +35,7 @@ func TestRun_SaysWhatTheCrawlWaitsFor(t *testing.T) {
 	})
 	term := u.crawl("--inspect", "curl", "-fsS", site)
 	term.prints("epx: 1 of 1 proxy is healthy\r\n", "s: 127.0.0.2 ", "(429)",
-		"epx: no page for 10s: ", "1 request waits for a pause to end")
+		"epx: no page for 10s: ", "1 request waits for a cooldown to end")
 	open.Store(true)
 	term.endsWith("exit status 0")
 	if output := term.prints("epx: 1 page, 0 blocked", "epx: 127.0.0.2"); strings.Contains(output, "stands still") {

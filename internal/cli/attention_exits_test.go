@@ -82,7 +82,7 @@ func TestAttention_ReportedBansOfMostExitsNeedIt(t *testing.T) {
 	runSteps(t, nil, []step{{"status --check", 0, ``}})
 
 	report(client.ResultBanned, "s")
-	runSteps(t, nil, []step{{"status --check", 1, `attention:\n  www.shop.example refuses 3 of 5 exits;`}})
+	runSteps(t, nil, []step{{"status --check", 1, `attention:\n  www.shop.example blocks 3 of 5 exits;`}})
 }
 
 func TestAttention_ASiteThatRefusesMostExitsNeedsIt(t *testing.T) {
@@ -105,7 +105,7 @@ func TestAttention_ASiteThatRefusesMostExitsNeedsIt(t *testing.T) {
 	done; echo "$out"`
 	out, err := r.epx(t.Context(), "run", "--proxies", writeFile(t, r.dir, "list.txt", list.String()),
 		"--probe-url=http://probe.test/", "--inspect", "--", "sh", "-c", crawl).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "Needs attention:\n  shop.test refuses ") {
+	if err != nil || !strings.Contains(string(out), "Needs attention:\n  shop.test blocks ") {
 		t.Errorf("epx has ended with %v:\n%s", err, out)
 	}
 }

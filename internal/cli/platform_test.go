@@ -43,7 +43,7 @@ func TestTopAndStatus_ShowAPlatformAsOneLine(t *testing.T) {
 	}, time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC))
 
 	const line = "Shopify (150 hosts, such as shop.example) limits the rate (429) for all of them together; " +
-		"paced at a learned 0.87/s per exit for Shopify (3 queued); 4 requests have waited up to 6 s for a pause to end\n"
+		"paced at a learned 0.87/s per exit for Shopify (3 queued); 4 requests have waited up to 6 s for a cooldown to end\n"
 	wantOutputs(t, map[string][]string{
 		"status":         {`\nShopify +- +- +0.87/s +3 `, regexp.QuoteMeta("Sites:\n  " + line + "\n")},
 		"top":            {strings.ReplaceAll(regexp.QuoteMeta(line), " ", `\s+`)},
@@ -59,7 +59,7 @@ func TestStatus_SuggestsACommandThatMakesAPlatformOfASharedLimit(t *testing.T) {
 	}}})
 
 	out, notes, code := epx("status --check")
-	printed := regexp.MustCompile(`\n12 hosts, such as shop.example, have rejected an exit together \(430\) and may share one limit\n` +
+	printed := regexp.MustCompile(`\n12 hosts, such as shop.example, have blocked an exit together \(430\) and may share one limit\n` +
 		`.* have the gateway's administrator run:\n +epx ([^']+) '([^']+)' (.+)\n`).FindStringSubmatch(out)
 	if code != 0 || printed == nil {
 		t.Fatalf("epx status --check exits with %d:\n%s%s", code, out, notes)

@@ -51,7 +51,7 @@ func TestRun_AdvisesNewLinksForExpiredOnes(t *testing.T) {
 	const links = "'https://shop.test/[1-5].jpg?Expires=2900000000' 'https://shop.test/[6-9].jpg?Expires=1500000000'"
 	got := r.run(t, "curl -s "+links, append(r.inputs, "--attr", "plan=free")...)
 
-	if !strings.Contains(got.notes, "has refused signed links (403) that may have expired; get new links for the lost URLs") {
+	if !strings.Contains(got.notes, "has blocked signed links (403) that may have expired; get new links for the lost URLs") {
 		t.Errorf("the summary is\n%s", got.notes)
 	}
 }

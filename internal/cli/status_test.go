@@ -80,9 +80,9 @@ func TestTopStatusAndRequests_SayWhatTheSitesDo(t *testing.T) {
 	})
 
 	const (
-		down     = `has been down for 40 s \( \[2J\); 8 requests have waited up to 12 s for a pause to end\n`
+		down     = `has been down for 40 s \( \[2J\); 8 requests have waited up to 12 s for a cooldown to end\n`
 		forbids  = `forbids some URLs \(403\) through exits that work; 20% of the requests are for forbidden URLs\n`
-		evidence = ` +rejected tries: 20 with 403; 3 control requests\n`
+		evidence = ` +rejected tries: 20 with 403; 3 test requests\n`
 	)
 	wantOutputs(t, map[string][]string{
 		"top": {

@@ -82,7 +82,7 @@ func (b *browser) followBlockedSite() {
 	b.epx("create", "site", "shop.example", "--rate", "5/s")
 	b.repeat(20*time.Millisecond, func() { b.inspect("http://shop.example/shoes/") })
 	b.visit("/")
-	b.awaitText("#speed", "blocks the source datacenter")
+	b.awaitText("#speed", "blocks the list datacenter")
 	b.awaitText("#speed", "tier 1")
 	b.click("#speed a[href$='/sites/shop.example']")
 	b.awaitText("#groups", "datacenter source Blocked")

@@ -71,7 +71,7 @@ func never(truth, string) bool { return false }
 // rules that choose those words.
 var claims = []claim{
 	claimOf(`Shopify|may share one limit|challenges the crawler|speaks only|probably sends a block|likely cause`, never),
-	claimOf(`has refused several URLs`, func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.limit, t.ban, t.hopeless) }),
+	claimOf(`has blocked several URLs`, func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.limit, t.ban, t.hopeless) }),
 	claimOf(`limits the rate of a login`, func(t truth, sign string) bool { return t.key == byLogin && isAmong(sign, t.limit) }),
 	claimOf(`limits the rate for /`, func(t truth, sign string) bool { return t.section != "" && isAmong(sign, t.limit) }),
 	claimOf(`limits the rate`, func(t truth, sign string) bool { return isAmong(sign, t.limit) }),
@@ -85,7 +85,7 @@ var claims = []claim{
 		func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.frontPage, t.hopeless) }),
 	claimOf(`fails for some URLs or at random`, func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.noise, t.hopeless) }),
 	claimOf(`fails? every request`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),
-	claimOf(`has kept failing through|has refused .* tests whether`, func(t truth, sign string) bool {
+	claimOf(`has kept failing through|has blocked .* tests whether`, func(t truth, sign string) bool {
 		return isAmong(sign, t.limit, t.ban, t.badURLs, t.noise, t.outage, t.hopeless)
 	}),
 	claimOf(`controlPath`, func(t truth, _ string) bool { return t.lacksControl }),

@@ -110,14 +110,14 @@ func blockingProblems(in *factory.Installation, b blocking) (problems []attentio
 
 	for _, g := range groups {
 		kind, name, _ := strings.Cut(g.Group, "/")
-		group := "the " + kind + " " + in.DisplayName(g.Namespace, name)
+		group := diagnosis.GroupInWords(kind, in.DisplayName(g.Namespace, name))
 		subject, cause := "the block of "+group+" by "+g.Target, g.Target+" blocks "+group
 		if g.ByVendor {
 			subject = "the refusal of " + g.Target + " by " + group
 			cause = g.Target + ": " + diagnosis.Prohibition(g, in.Shorten)
 		}
 
-		text := fmt.Sprintf("%s; the next trial is at %s, or now after epx unban%s --target %s",
+		text := fmt.Sprintf("%s; the next test request is at %s, or now after epx unban%s --target %s",
 			cause, g.NextTrialAt.Local().Format(time.TimeOnly), in.RunFlag(), g.Target)
 		problems = append(problems, aboutObject(attention.Site, g.Target, subject, text))
 	}

@@ -62,12 +62,12 @@ func (e fixedExits) problems(
 			continue
 		}
 
-		text := fmt.Sprintf("%s refuses %d of %d exits", host, count, e.sizes[group])
+		text := fmt.Sprintf("%s blocks %d of %d exits", host, count, e.sizes[group])
 		if kind, name, ok := strings.Cut(group.id, "/"); ok {
-			text += " of the " + kind + " " + in.DisplayName(group.namespace, name)
+			text += " of " + diagnosis.GroupInWords(kind, in.DisplayName(group.namespace, name))
 		}
 		text += "; slow the crawl down or add addresses before it loses the rest"
-		items = append(items, minor(aboutObject(attention.Site, host, "the exits that "+host+" has refused", text)))
+		items = append(items, minor(aboutObject(attention.Site, host, "the exits that "+host+" has blocked", text)))
 		if len(items) == mostNamed {
 			break
 		}

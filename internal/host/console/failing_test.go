@@ -50,7 +50,7 @@ func TestSites_NameAVendorThatForbidsASite(t *testing.T) {
 
 	for _, path := range []string{"/", "/sites", "/sites/bank.example"} {
 		text := markup.ReplaceAllString(x.shows(path, "the vendor acme does not allow this site"), " ")
-		if strings.Contains(text, "blocks") || strings.Contains(text, "has refused") {
+		if strings.Contains(text, "blocks") || strings.Contains(text, "has blocked") {
 			t.Errorf("%s blames the site: %s", path, text)
 		}
 	}

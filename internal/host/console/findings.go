@@ -35,8 +35,8 @@ func (s *siteRow) findings() (found []finding) {
 		if diagnosis.BypassesBlocks(s.Now) { // The banner about the site says so, and names the tier.
 			continue
 		}
-		note("bad", s.Key+" blocks "+groupInWords(g.Group),
-			"It has refused several of these exits in a row, so requests use other proxies if there are any.")
+		note("bad", s.Key+" blocks "+diagnosis.GroupInWords(diagnosis.GroupName(g.Namespace+"/"+g.Group, withoutNamespace)),
+			"It has blocked several of these exits in a row, so requests use other proxies if there are any.")
 	}
 
 	if s.Exits > 0 && s.toneOfExits() != "ok" && len(s.Blocked) == 0 {

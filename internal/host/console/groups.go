@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -99,9 +98,6 @@ func (g *groupRow) Link(v *view) string {
 	}
 	return v.To("/proxies", "q", "namespace="+g.Namespace+" "+string(g.Kind)+"="+g.Name)
 }
-
-// groupInWords turns pool/own into "the pool own".
-func groupInWords(id string) string { return "the " + strings.Replace(id, "/", " ", 1) }
 
 // vendorRows returns the imported sources, and the other External proxies that rotate or have a price.
 func vendorRows(groups []*groupRow) []*groupRow {

@@ -137,7 +137,7 @@ func errorInWords(code string) string { return cmp.Or(diagnosis.Interruption(cod
 // unknown.
 func verdictInWords(verdict string) string {
 	return map[string]string{
-		"refused": "exit refused", "paused": "exit paused", "forbidden": "URL forbidden",
+		"refused": "exit blocked", "paused": "exit in cooldown", "forbidden": "URL forbidden",
 		"occasional": "perhaps URL or chance", "old_cookies": "probably old cookies",
 	}[verdict]
 }

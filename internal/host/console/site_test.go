@@ -114,7 +114,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 		"Pace in the namespace crawl Rate limit – none is set",
 		"own pool Blocked trial in 5h 0% 2 of 2 0 – acme source Available 100% – 1 4 per GB",
 		"gate.proxies.test:3128 100 40% 250 ms",
-		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit refused gate.proxies.test:3128 1234 200 50 ms 250 ms default cart moved: rejected",
+		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit blocked gate.proxies.test:3128 1234 200 50 ms 250 ms default cart moved: rejected",
 		"CONNECT shop.example Failed 503 budget_exhausted No proxy")
 	if strings.Index(page, "CONNECT") > strings.Index(page, "/shoes") {
 		t.Error("the newest request is not the first")
@@ -282,9 +282,9 @@ func TestSite_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 	})
 
 	x.open(nil)
-	const sentence = "has been down for 40 s (502); the crawl stands still: 8 requests have waited up to 12 s for a pause to end"
+	const sentence = "has been down for 40 s (502); the crawl stands still: 8 requests have waited up to 12 s for a cooldown to end"
 	x.shows("/sites/shop.example", "shop.example "+sentence,
-		"rejected tries: 7 with <b>; 2 control requests", "GET /admin Forbidden 403")
+		"rejected tries: 7 with <b>; 2 test requests", "GET /admin Forbidden 403")
 	x.shows("/sites", sentence)
 	x.shows("/sites/news.example", `the title "<i>"`, "epx create site news.example --banned-text '<b>Wait'")
 }
@@ -381,7 +381,7 @@ func TestSite_CountsNoPausedExitAsUsableAndNamesListedOnesByAddress(t *testing.T
 	}, time.Second, x.Context().Done())
 
 	x.open(nil)
-	x.shows("/sites/shop.example", "has refused 2 exits", "Usable exits 1 of 3",
+	x.shows("/sites/shop.example", "has blocked 2 exits", "Usable exits 1 of 3",
 		"shop.example b.proxies.test:3128 192.0.2.2 Banned")
 }
 

@@ -87,7 +87,7 @@ var (
 	}
 	// Addresses that an earlier crawl has used up look the same, so this is never certain.
 	refusesHandshake = inference{
-		wording{hedged: "it may have banned these addresses or refuse the gateway's handshake, so try new addresses, or " + mirror},
+		wording{hedged: "it may have banned these addresses or block the gateway's handshake, so try new addresses, or " + mirror},
 		func(d describer) confidence {
 			if mayRefuseHandshake(d.row) {
 				return hedged
@@ -140,7 +140,7 @@ var (
 	}
 	// A gateway also counts a refusal as forbidden if its control has just got past a limit.
 	forbiddenShare = inference{
-		wording{"are for forbidden URLs", "end refused, probably for their URLs"},
+		wording{"are for forbidden URLs", "end blocked, probably for their URLs"},
 		func(d describer) (best confidence) {
 			for _, f := range d.row.Findings {
 				if meaningOf(f).blocks == forbiddenURLs {

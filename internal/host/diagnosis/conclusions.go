@@ -107,7 +107,7 @@ func rejectsClient(_ describer, f client.SiteFinding) clause {
 
 // mayBeForbidden names all causes of a run of refused URLs.
 func mayBeForbidden(f client.SiteFinding) clause {
-	refused := "has refused several URLs below " + f.ForbiddenPath + note(f.Sign)
+	refused := "has blocked several URLs below " + f.ForbiddenPath + note(f.Sign)
 	if f.Login {
 		return clause{refused, ", so they may be forbidden, or the login may have expired or met a rate limit"}
 	}
@@ -119,7 +119,7 @@ const probableBanAfter = time.Minute
 
 // undecidedBlocks adds what blocks that have lasted so long mean.
 func undecidedBlocks(_ describer, f client.SiteFinding) clause {
-	blocks := "has refused " + exitsOf(f) + " for " + span(f.Seconds) + signOf(f)
+	blocks := "has blocked " + exitsOf(f) + " for " + span(f.Seconds) + signOf(f)
 	if f.Seconds >= probableBanAfter.Seconds() {
 		return clause{claim: blocks + ", so it has probably banned those addresses"}
 	}

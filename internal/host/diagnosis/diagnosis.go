@@ -155,7 +155,7 @@ func Evidence(row *client.ActivityRow) string {
 		rejected = "rejected tries: " + strings.Join(signs, ", ")
 	}
 	if i := row.Inspected; i != nil && i.Controls > 0 {
-		controls = counted(i.Controls, "control request", "control requests")
+		controls = counted(i.Controls, "test request", "test requests")
 	}
 	return join(rejected, controls)
 }

@@ -18,7 +18,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 	)
 	own := client.GroupActivity{Group: "default/pool/own", Requests: 300}
 	vendor := client.GroupActivity{Group: "default/proxy/acme", Tier: 1, Rotating: true, Requests: 300}
-	const bothCauses = "it may have banned these addresses or refuse the gateway's handshake, so try new addresses, or " + mirror
+	const bothCauses = "it may have banned these addresses or block the gateway's handshake, so try new addresses, or " + mirror
 	blocked := []client.BlockedGroup{{Namespace: "default", Group: "pool/own"}}
 
 	for _, c := range []struct {
@@ -37,7 +37,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		},
 		{
 			row{Groups: groups{{Group: "default/source/list", Rotating: true, Requests: 300}}},
-			"all requests use rotating proxies (source list)",
+			"all requests use rotating proxies of the list",
 		},
 		{
 			row{
@@ -58,14 +58,14 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 				Inspected: &inspected{Banned: 300, UnmirroredRefusals: 300},
 				Groups:    groups{own}, BlockedGroups: blocked,
 			},
-			"blocks every address of the pool own, and no other group serves it; " + bothCauses,
+			"blocks every address of the pool own, and no other proxy serves it; " + bothCauses,
 		},
 		{
 			row{
 				Inspected: &inspected{OK: 1, Banned: 299, UnmirroredRefusals: 299},
 				Groups:    groups{own}, BlockedGroups: blocked,
 			},
-			"blocks every address of the pool own, and no other group serves it",
+			"blocks every address of the pool own, and no other proxy serves it",
 		},
 		{
 			row{Inspected: &inspected{Banned: 3, UnmirroredRefusals: 12}, Groups: groups{own}},
@@ -76,7 +76,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 				LastPageAt: time.Unix(1e9, 0), Inspected: &inspected{Banned: 300, UnmirroredRefusals: 300},
 				Groups: groups{own}, BlockedGroups: blocked,
 			},
-			"probably blocks every address of the pool own, and no other group serves it",
+			"probably blocks every address of the pool own, and no other proxy serves it",
 		},
 		{row{Bans: 1, Inspected: &inspected{OK: 237, BannedShare: 0.1}, Groups: groups{own}}, "1 ban"},
 		{row{PagesPerBan: 20, Inspected: &inspected{OK: 300}, Groups: groups{own}}, ""},
@@ -91,7 +91,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		},
 		{
 			row{Bans: 5, Inspected: &inspected{OK: 100, Banned: 200}, Groups: groups{own}, BlockedGroups: blocked},
-			"blocks every address of the pool own, and no other group serves it",
+			"blocks every address of the pool own, and no other proxy serves it",
 		},
 		{
 			row{Inspected: &inspected{OK: 300}, Groups: groups{vendor}, BlockedGroups: blocked},
@@ -183,21 +183,21 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		},
 		{
 			row:  row{Findings: append(found("down", "502"), client.SiteFinding{Conclusion: "recovered", Seconds: 10})},
-			want: " came back 10 s ago, after rejecting every exit",
+			want: " came back 10 s ago, after failing through every exit",
 		},
 		{
 			row:  row{Findings: append(found("down", "502"), client.SiteFinding{Conclusion: "recovered", Seconds: 90})},
-			want: " has been down for 40 s (502); came back 90 s ago, after rejecting every exit",
+			want: " has been down for 40 s (502); came back 90 s ago, after failing through every exit",
 		},
 		{
 			row:  row{Findings: found("testing", "403")},
-			want: " has refused 2 exits for 40 s (403), and the gateway tests whether that lasts",
+			want: " has blocked 2 exits for 40 s (403), and the gateway tests whether that lasts",
 		},
 		{
 			row: row{
 				Findings: []client.SiteFinding{{Conclusion: "testing", Sign: "403", Seconds: 72, PausedExits: 2}},
 			},
-			want: " has refused 2 exits for 72 s (403), so it has probably banned those addresses",
+			want: " has blocked 2 exits for 72 s (403), so it has probably banned those addresses",
 		},
 		{
 			row: row{
@@ -208,7 +208,7 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		},
 		{
 			row:  row{Findings: found("no_control", "403")},
-			want: " has refused requests (403), and the gateway has no page with which to find out why, so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)",
+			want: " has blocked requests (403), and the gateway has no page with which to find out why, so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)",
 		},
 		{
 			row: row{
@@ -217,7 +217,7 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 				Rejections: []client.Rejection{{Sign: "vendor limit", Tries: 4}},
 				Waiting:    waiting("pause", 2),
 			},
-			want: ": 8 requests have waited up to 2 s for a pause to end",
+			want: ": 8 requests have waited up to 2 s for a cooldown to end",
 		},
 		{row: row{Findings: found("later", "")}, want: " has the finding later"},
 		{
@@ -230,7 +230,7 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		},
 		{
 			row:  row{Waiting: waiting("pause", 2), Failures: 1},
-			want: ": 8 requests have waited up to 2 s for a pause to end",
+			want: ": 8 requests have waited up to 2 s for a cooldown to end",
 		},
 		{
 			row:  row{Waiting: waiting("budget", 300), PerSecond: 1},
@@ -238,7 +238,7 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		},
 		{
 			row:     row{Waiting: waiting("exit", 1), Failures: 8, BannedGroups: []string{"default/source/list"}},
-			want:    " has banned every exit of the source list; the crawl stands still: 8 requests have waited up to 1 s for a usable exit",
+			want:    " has banned every exit of the list; the crawl stands still: 8 requests have waited up to 1 s for a usable exit",
 			stalled: true,
 		},
 		{

@@ -61,6 +61,6 @@ var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
 // of the user's other Sites.
 func (l SharedLimit) Remedy(in Installation) Remedy {
 	name := "platform-" + strings.Trim(notInLabel.ReplaceAllString(strings.ToLower(l.Header), "-"), "-")
-	const condition = "Their pages have a common header field. To pause and pace such hosts together, "
+	const condition = "Their pages have a common header field. To give such hosts one rate and one cooldown, "
 	return in.createSite(condition, l.Namespace, name, "--hosts-with-header "+quoted(l.Header))
 }

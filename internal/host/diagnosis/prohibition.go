@@ -11,7 +11,7 @@ import (
 func Prohibition(g client.BlockedGroup, shorten func(string) string) string {
 	kind, name := GroupName(g.Namespace+"/"+g.Group, shorten)
 	if kind != "proxy" { // The name is that of a list, and not that of a vendor.
-		name = "of the " + kind + " " + name
+		name = "of " + GroupInWords(kind, name)
 	}
 	return "the vendor " + name + " does not allow this site"
 }

@@ -140,7 +140,7 @@ var meanings = []meaning{
 		conclusion: gatewayapi.Failing,
 		words: sayWithAside(
 			always("has kept failing through {exits} for {span}{sign}"),
-			wording{", which the gateway pauses", ", which the gateway pauses, but the proxies may be the cause"}),
+			wording{", which the gateway keeps in cooldown", ", which the gateway keeps in cooldown, but the proxies may be the cause"}),
 		action: checkProxies, cause: 12, signs: exitsFail | slowsCrawl,
 	},
 	{
@@ -151,14 +151,14 @@ var meanings = []meaning{
 	{
 		conclusion: gatewayapi.Recovered,
 		words: say(wording{
-			"came back {span} ago, after rejecting every exit{sign}",
-			"probably came back {span} ago, after rejecting the exits that were tried{sign}",
+			"came back {span} ago, after failing through every exit{sign}",
+			"probably came back {span} ago, after failing through the exits that were tried{sign}",
 		}),
 		action: fetchAgain, cause: 14, ends: gatewayapi.Down,
 	},
 	{
 		conclusion: gatewayapi.DeadLinks,
-		words:      say(always("has refused signed links{sign} that may have expired")),
+		words:      say(always("has blocked signed links{sign} that may have expired")),
 		action:     renewLinks, cause: 9,
 	},
 	{
@@ -181,7 +181,7 @@ var meanings = []meaning{
 	},
 	{
 		conclusion: gatewayapi.NoControl,
-		words: say(always("has refused requests{sign}, and the gateway has no page with which to find out why, " +
+		words: say(always("has blocked requests{sign}, and the gateway has no page with which to find out why, " +
 			"so give its Site a controlPath that works without credentials and that no cache serves (epx create site --control-path)")),
 		cause: 10,
 	},
@@ -215,14 +215,14 @@ var meanings = []meaning{
 	},
 	{
 		conclusion: gatewayapi.SharedLimit,
-		words:      say(always("have rejected an exit together{sign} and may share one limit")),
+		words:      say(always("have blocked an exit together{sign} and may share one limit")),
 		ownLine:    true,
 	},
 }
 
 const (
 	useOtherAddresses = "add other addresses"
-	replaceAddresses  = "replace the refused addresses"
+	replaceAddresses  = "replace the blocked addresses"
 	fetchAgain        = "fetch the lost URLs again"
 	leaveOut          = "leave those URLs out of the crawl"
 	renewLinks        = "get new links for the lost URLs"

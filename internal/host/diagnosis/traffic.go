@@ -41,7 +41,7 @@ func (d describer) blockedGroups() string {
 
 	names := d.groupNames(blocked[0].Namespace+"/"+blocked[0].Group, len(blocked))
 	if d.hasNoOpenGroup() {
-		return blocksGroups.about(d, "{groups}", "every address of "+names+d.rule()+", and no other group serves it")
+		return blocksGroups.about(d, "{groups}", "every address of "+names+d.rule()+", and no other proxy serves it")
 	}
 	return blocksGroups.about(d, "{groups}", names+d.rule())
 }
@@ -250,11 +250,11 @@ func (d describer) topGroup() client.GroupActivity {
 func (d describer) carrier(g client.GroupActivity) string {
 	switch kind, name := GroupName(g.Group, d.shorten); {
 	case !g.Rotating:
-		return "the " + kind + " " + name
+		return GroupInWords(kind, name)
 	case kind == "proxy":
 		return "the vendor " + name
 	default: // The name is that of a list, and not that of a vendor.
-		return "rotating proxies (" + kind + " " + name + ")"
+		return "rotating proxies of " + GroupInWords(kind, name)
 	}
 }
 

@@ -23,7 +23,7 @@ func TestVerdict_HasOneCauseAndOneAction(t *testing.T) {
 			[]client.SiteFinding{{Conclusion: "errs", Sign: "503", Unsure: true}}, "",
 			"was paced at a learned rate (503); no rate is confirmed yet, so try --rate-per-exit 130/m or less",
 		},
-		{[]client.SiteFinding{ban}, "", "probably bans addresses (403); replace the refused addresses"},
+		{[]client.SiteFinding{ban}, "", "probably bans addresses (403); replace the blocked addresses"},
 		{[]client.SiteFinding{limit, down}, "", "seems to have been down for 90 s (503); run the crawl again once it is back"},
 		{
 			[]client.SiteFinding{{Conclusion: "limits", Sign: "429", Login: true}}, "114/m",

@@ -108,7 +108,7 @@ func (d describer) waits() string {
 func awaited(cause string) string {
 	switch gatewayapi.WaitCause(cause) {
 	case gatewayapi.ForPause:
-		return "a pause to end"
+		return "a cooldown to end"
 	case gatewayapi.ForExit:
 		return "a usable exit"
 	case gatewayapi.ForBudget:

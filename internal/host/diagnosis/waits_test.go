@@ -14,7 +14,7 @@ var bannedShop = client.ActivityRow{
 
 func TestVerdict_NothingStandsStill(t *testing.T) {
 	if got := Describe(&bannedShop,
-		path.Base).Verdict.Cause; got != "shop.example has banned every exit of the source list" {
+		path.Base).Verdict.Cause; got != "shop.example has banned every exit of the list" {
 		t.Error(got)
 	}
 }
@@ -27,7 +27,7 @@ func TestWhyWaiting_DescribesTheLongestQueue(t *testing.T) {
 		"slow.example: paced at a stated 2/m in total; 3 requests are queued": {
 			idle, paced,
 		},
-		"shop.example has banned every exit of the source list; 8 requests wait for a usable exit; requests also wait for 1 other site": {
+		"shop.example has banned every exit of the list; 8 requests wait for a usable exit; requests also wait for 1 other site": {
 			paced, bannedShop,
 		},
 	} {

@@ -28,13 +28,24 @@ func GroupName(group string, shorten func(string) string) (kind, name string) {
 	return parts[1], shorten(parts[0] + "/" + parts[2])
 }
 
-// groupNames names the first of count groups, and counts the others.
-func (d describer) groupNames(first string, count int) string {
-	kind, name := GroupName(first, d.shorten)
-	if count > 1 {
-		return fmt.Sprintf("the %s %s and %s", kind, name, counted(count-1, "more group", "more groups"))
+// GroupInWords returns a phrase such as "the pool own". Users know a group of the kind source as a list.
+func GroupInWords(kind, name string) string {
+	if kind == "source" {
+		kind = "list"
+	}
+	if name == kind { // This is the name of the list of --proxies.
+		return "the " + kind
 	}
 	return "the " + kind + " " + name
+}
+
+// groupNames names the first of count groups, and counts the others.
+func (d describer) groupNames(first string, count int) string {
+	words := GroupInWords(GroupName(first, d.shorten))
+	if count > 1 {
+		return words + " and " + counted(count-1, "other", "others")
+	}
+	return words
 }
 
 // note puts a sign or the name of a rule into parentheses.

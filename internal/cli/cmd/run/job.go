@@ -99,7 +99,7 @@ func describeRecalled(sites []sitememory.Site) string {
 		facts = append(facts, "a rate of "+site.RateOf(latest.RatePerExit).String()+" for each exit")
 	}
 	if n := len(latest.Refused); n > 0 {
-		facts = append(facts, output.Counted(n, "refused address", "refused addresses"))
+		facts = append(facts, output.Counted(n, "blocked address", "blocked addresses"))
 	}
 
 	line := fmt.Sprintf("the job had remembered %s at %s", strings.Join(facts, " and "), latest.Host)

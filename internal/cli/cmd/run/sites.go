@@ -44,7 +44,7 @@ func summarizeSites(w io.Writer, sites report.TroubledSites, d *summary.Document
 		fmt.Fprintln(w, "epx:", output.Printable(describeRefused(&site), ""))
 	}
 	if more := len(refusing) - mostSummarizedSites; more > 0 {
-		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "refused addresses")
+		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "blocked addresses")
 	}
 }
 
@@ -72,7 +72,7 @@ func describeRefused(site *client.RememberedSite) string {
 	}
 	slices.Sort(addresses)
 
-	line := fmt.Sprintf("%s has refused %s: %s",
+	line := fmt.Sprintf("%s has blocked %s: %s",
 		site.Target, output.Counted(len(site.Refused), "address", "addresses"), strings.Join(addresses, ", "))
 	if more := len(site.Refused) - mostNamedAddresses; more > 0 {
 		line += fmt.Sprintf(" and %d more, which -o json lists", more)

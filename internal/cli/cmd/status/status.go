@@ -27,7 +27,7 @@ func New(f *factory.Factory) *cobra.Command {
 		Long: `Show capacity, traffic and what needs attention. The console and --notify-url
 have the same list. It has what costs pages or money, or soon will.
 
-A site needs attention if its crawl stands still, it refuses at least half of a
+A site needs attention if its crawl stands still, it blocks at least half of a
 pool or list, it seems to send an unknown block page, or a rule rejects all its
 responses. It also does if a request has waited ten seconds for anything but
 pacing, if clients time out in its queue or keep rejecting the CA, or if a fifth

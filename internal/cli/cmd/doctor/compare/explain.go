@@ -243,7 +243,7 @@ func (r *Report) notes(q Question) []string {
 
 		if g.Blocked && g.serves() {
 			notes = append(notes,
-				fmt.Sprintf("The gateway skips %s until its next trial, or until epx unban --target %s.", name, q.Host))
+				fmt.Sprintf("The gateway skips %s until its next test request, or until epx unban --target %s.", name, q.Host))
 		} else if g.Blocked {
 			notes = append(notes,
 				fmt.Sprintf("The gateway has found that the site blocks %s on other pages too.", name))
@@ -279,7 +279,7 @@ func (q Question) names(groups []Group) string {
 		if g.Namespace != q.Home {
 			name = g.Namespace + "/" + name
 		}
-		names = append(names, "the "+kind+" "+name)
+		names = append(names, diagnosis.GroupInWords(kind, name))
 	}
 
 	if last := len(names) - 1; last > 0 {

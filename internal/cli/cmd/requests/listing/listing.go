@@ -210,9 +210,9 @@ func verdictText(t client.RecentTry, r *client.RecentRequest) string {
 }
 
 var verdictTexts = map[string]string{
-	"refused":     "the site refuses this exit",
+	"refused":     "the site blocks this exit",
 	"forbidden":   "the site forbids this URL",
-	"paused":      "the exit is paused until a test works",
+	"paused":      "the exit is in cooldown until a test request works",
 	"occasional":  "the URL or chance may be the cause",
 	"old_cookies": "the site probably ties the cookies to an earlier exit",
 	"unknown":     "the cause is unknown",

@@ -54,10 +54,10 @@ func TestRequests_Text(t *testing.T) {
   principal team, session cart, moved to another exit (rejected),
   1 earlier try not kept
   2. default/own-x7k2p: banned 200, rule default/shop #1,
-     the site refuses this exit
+     the site blocks this exit
   3. default/acme exit k3j2 (tier 1): ok 200
 03:04:05  forbidden 403       0ms    9ms  GET shop.example/admin
-  1. default/a: banned 403, the exit is paused until a test works
+  1. default/a: banned 403, the exit is in cooldown until a test request works
   2. default/b: forbidden 403, the site forbids this URL
   3. default/c: forbidden 403
   ended by Stop/url-is-forbidden

@@ -65,9 +65,9 @@ func (b *banAdvice) poll(ctx context.Context, waited time.Duration, o *Options) 
 	}
 
 	b.given = true
-	line := host + " still refuses requests after a minute without a page, so it has probably banned these addresses, unless its limit lasts that long. " +
+	line := host + " still blocks requests after a minute without a page, so it has probably banned these addresses, unless its limit lasts that long. " +
 		"Other addresses would help, and a lower rate (epx create site --rate-per-exit) may keep them from being banned. " +
-		"If it refuses new addresses too, it rejects the client, and --mirror or a browser may help"
+		"If it blocks new addresses too, it rejects the client, and --mirror or a browser may help"
 	if o.GiveUp.After == 0 {
 		line += ". --give-up-after ends such a run"
 	}
