@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -15,14 +16,16 @@ type Standings struct {
 	client.Standings
 	bySite map[string]client.SiteStanding
 	// stops has, by target, one standing for each Budget.
-	stops   map[string][]*client.ProxyStanding
-	shorten func(string) string
+	stops map[string][]*client.ProxyStanding
+	// hasMaxTier has the targets from which a Site keeps a proxy.
+	hasMaxTier map[string]bool
+	shorten    func(string) string
 }
 
 // NewStandings indexes all. shorten is as in Describe.
 func NewStandings(all client.Standings, shorten func(string) string) Standings {
 	s := Standings{
-		Standings: all, shorten: shorten,
+		Standings: all, shorten: shorten, hasMaxTier: map[string]bool{},
 		bySite: make(map[string]client.SiteStanding, len(all.Sites)), stops: map[string][]*client.ProxyStanding{},
 	}
 	for _, site := range all.Sites {
@@ -30,6 +33,9 @@ func NewStandings(all client.Standings, shorten func(string) string) Standings {
 	}
 	for i := range all.Proxies {
 		p := &all.Proxies[i]
+		if p.Cause == string(gatewayapi.SkipsForTier) {
+			s.hasMaxTier[p.Target] = true
+		}
 		isSame := func(other *client.ProxyStanding) bool { return other.Budget == p.Budget }
 		if p.Budget != "" && !p.OpenToOthers && !slices.ContainsFunc(s.stops[p.Target], isSame) {
 			s.stops[p.Target] = append(s.stops[p.Target], p)
@@ -90,9 +96,7 @@ func (s Standings) exclusion(host string) string {
 	for _, p := range slices.Concat(s.stops[host], s.stops[""]) {
 		causes = append(causes, BudgetStop(p, s.shorten))
 	}
-	if slices.ContainsFunc(s.Proxies, func(p client.ProxyStanding) bool {
-		return p.Target == host && p.Standing == client.StandingExcluded && p.Budget == ""
-	}) {
+	if s.hasMaxTier[host] {
 		causes = append(causes, "above the Site’s maxTier")
 	}
 	return strings.Join(slices.Compact(causes), " or ")
