@@ -30,7 +30,7 @@ const (
 	VendorLimited Reason = "Exit/vendor-is-limited"
 	// NoPageYet means that a host of a broad crawl has served no page, and has other tries under way.
 	NoPageYet Reason = "Exit/host-has-not-served"
-	// OverBudget means that a Budget is spent, or that the gateway has no allowance from it yet.
+	// OverBudget means that a Budget is spent, or the gateway has no allowance from it yet.
 	OverBudget Reason = "Exit/over-budget"
 	// NotReady means that the request needs the operator, which cannot be reached.
 	NotReady Reason = "Exit/operator-is-unreachable"
@@ -53,7 +53,7 @@ const (
 	SessionMismatch Reason = "Exit/session-has-other-selector"
 	// SessionLost means that a strict session has lost its exit.
 	SessionLost Reason = "Exit/session-is-lost"
-	// PinUnknown means that the pinned proxy does not exist, or that the client may not use it.
+	// PinUnknown means that the pinned proxy does not exist, or the client may not use it.
 	PinUnknown Reason = "Exit/pin-is-unknown"
 	// PinUnavailable means that the pinned proxy is not available.
 	PinUnavailable Reason = "Exit/pin-is-unavailable"
