@@ -21,7 +21,8 @@ func gatewayFlags(*testing.T) []string {
 // too. The gateway's own tests check what each name does.
 func gatewayNames(t *testing.T) (out []string) {
 	const reference = "docs/reference/gateway/*.md"
-	code := source(t, "internal/dataplane") + source(t, "internal/crawl/message") + source(t, "internal/crawl/gatewayapi")
+	code := source(t, "internal/dataplane") + source(t, "internal/crawl/message") + source(t, "internal/crawl/gatewayapi") +
+		source(t, "internal/crawl/runapi")
 	add := func(kind, name string) {
 		// A struct tag does not count.
 		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) {
