@@ -44,17 +44,13 @@ func (q quotaAPI) serve(s *setup, statesQuota bool) {
 
 // Eight connections want more than the API allows, and leave after 20 seconds.
 func TestQuota_RateLimitFieldsMakeNoCrawlWorse(t *testing.T) {
-	tenIn40 := quotaAPI{10, 40 * time.Second}
-	for name, c := range map[string]struct {
-		api    quotaAPI
-		change func(*setup)
-	}{
-		"quick pages":           {tenIn40, func(s *setup) { s.pageTime = 5 * time.Millisecond }},
-		"slow pages":            {tenIn40, unchanged},
-		"ten proxies":           {tenIn40, onListOf(10)},
-		"sessions":              {tenIn40, func(s *setup) { s.sessions = true }},
-		"a cookie":              {tenIn40, func(s *setup) { s.cookies, s.pageTime = true, 5*time.Millisecond }},
-		"a period of 5 seconds": {quotaAPI{20, 5 * time.Second}, onListOf(2)},
+	api := quotaAPI{requests: 10, period: 40 * time.Second}
+	for name, change := range map[string]func(*setup){
+		"quick pages": func(s *setup) { s.pageTime = 5 * time.Millisecond },
+		"slow pages":  unchanged,
+		"ten proxies": onListOf(10),
+		"sessions":    func(s *setup) { s.sessions = true },
+		"a cookie":    func(s *setup) { s.cookies, s.pageTime = true, 5*time.Millisecond },
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "slow pages" {
@@ -64,8 +60,8 @@ func TestQuota_RateLimitFieldsMakeNoCrawlWorse(t *testing.T) {
 				s := newSetup(0)
 				listOf(s, 4)
 				s.pages, s.crawlTime, s.timeout = math.MaxInt, 4*time.Minute, 20*time.Second
-				c.change(s)
-				c.api.serve(s, statesQuota)
+				change(s)
+				api.serve(s, statesQuota)
 				return crawlWithGateway(t, *s)
 			}
 

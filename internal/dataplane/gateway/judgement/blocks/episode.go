@@ -78,7 +78,7 @@ func (ep *episode) add(sign site.Sign, retryAfter time.Duration, now time.Time) 
 	}
 
 	// A page arrives later than a rejection, so its reset would seem to lie after the exit's pause, and be false.
-	repeatsEnd := sign == site.UsedUpQuota && ep.end.After(now)
+	repeatsEnd := sign == site.UsedUpQuota && retryAfter >= model.LongEnd && ep.end.After(now)
 	if retryAfter > 0 && !repeatsEnd {
 		ep.end = now.Add(retryAfter)
 	}

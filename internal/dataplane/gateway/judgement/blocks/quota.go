@@ -34,11 +34,8 @@ func (w *statedWaits) add(wait time.Duration, now time.Time) {
 func (w *statedWaits) areLong() bool { return w.first > 0 }
 
 // showQuota reports whether a limit with that kind of rejection is a quota, and not a penalty of
-// fixed length. The result is gatewayapi.Limit.Quota. A quota with short waits counts as an ordinary
-// limit, because its measurements span several periods, and would hold far too low a rate.
-func (w *statedWaits) showQuota(sign site.Sign) bool {
-	return sign.Quota && w.areLong() && !w.isPenalty
-}
+// fixed length. The result is gatewayapi.Limit.Quota.
+func (w *statedWaits) showQuota(sign site.Sign) bool { return sign.Quota && !w.isPenalty }
 
 // provesQuota reports whether r is the last page of an exit's quota, from which a rate must be learned.
 // No retry follows such a page to show that its URL works. Without a rate, each period would begin with
