@@ -92,6 +92,7 @@ func (b *browser) followBlockedSite() {
 	b.awaitValue("document.querySelector('#results .bar.ok') !== null", "true")
 	b.awaitText("#requests", "GET /shoes/")
 	b.click("#requests a[href*='result=banned']")
+	b.awaitText("#requests [aria-current]", "Banned")
 	b.awaitText("#requests tbody", "403")
 	b.awaitValue("document.body.innerText.includes('token=secret')", "false")
 	b.pauseRequests()
