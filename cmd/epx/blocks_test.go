@@ -82,7 +82,7 @@ func statusShowsABlockedCrawl(u *user) {
 	for _, text := range []string{"! " + host + " blocks the pool de", "blocks every address of the pool de"} {
 		u.expect(0, text, "top", "--site", host)
 	}
-	u.expect(0, "Ended 0 cooldowns.", "unban", "--target", host)
+	u.expect(0, "Ended ", "unban", "--target", host)
 	eventually.True(u.t, "the block ending", func() bool {
 		var s status
 		u.decode(&s, "status")

@@ -73,7 +73,7 @@ func drawState(t *testing.T, random *rand.Rand) *drawnState {
 		s.request("")
 	}
 	for range random.IntN(3) {
-		stopped.Step(time.Duration(random.IntN(20_000)) * time.Millisecond)
+		stopped.Step(time.Duration(random.IntN(100_000)) * time.Millisecond)
 		r.settle()
 	}
 	r.settle()
@@ -245,6 +245,9 @@ func (s *drawnState) comparePicker() {
 
 	for range s.names {
 		picked, steady := probe("")
+		if steady[picked].Cause == string(gatewayapi.SkipsUntested) { // The request was its test.
+			continue
+		}
 		for name, other := range steady {
 			if name != "costly" && other.Standing == "" && (picked == "" || steady[picked].Standing != "") {
 				s.Errorf("the gateway has picked %q, which is %+v, although %s is open", picked, steady[picked], name)

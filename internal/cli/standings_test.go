@@ -13,7 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -24,12 +31,13 @@ type shopRig struct {
 	*gatewayRig
 	pages      int
 	refusesAll atomic.Bool
+	stopped    *clocktesting.FakeClock
 }
 
 // newShopRig lets the site shop.test refuse the named proxies.
 func newShopRig(t *testing.T, refused ...string) *shopRig {
 	r := &shopRig{}
-	r.gatewayRig, _ = newStoppedGatewayRig(t)
+	r.gatewayRig, r.stopped = newStoppedGatewayRig(t)
 	for n := range 5 {
 		name := fmt.Sprint("p", n)
 		r.addProxy(name, func(w http.ResponseWriter, req *http.Request) {
@@ -82,6 +90,9 @@ func TestStanding_OutlastsAnIdleSiteAndARestartInEveryView(t *testing.T) {
 		return len(r.memory.Sites("", time.Time{})) > 0
 	})
 
+	r.stopped.Step(100 * time.Second)
+	r.wantViews(map[string]string{"get cooldowns": `p0 .*shop.test blocked .*last choice$`, "/sites": `shop.test 4 of 5`})
+
 	r.stopGateway()
 	r.wantViews(map[string]string{"get cooldowns": `p0 .*shop.test blocked .*last choice$`})
 
@@ -101,7 +112,7 @@ func TestStanding_OutlastsAnIdleSiteAndARestartInEveryView(t *testing.T) {
 		}
 	}
 
-	wantOutputs(t, map[string][]string{"unban p0 --target shop.test": {"Ended"}})
+	wantOutputs(t, map[string][]string{"unban p0 --target shop.test": {"Ended 0 cooldowns and 1 last choice"}})
 	r.wantViews(map[string]string{"get cooldowns": "There are no cooldowns", "status": `Cooldowns 0 Last hour`})
 }
 
@@ -157,7 +168,9 @@ func TestStanding_NamesTheBudgetAndWhomItStops(t *testing.T) {
 		"/sites/news.test":    `Usable exits 5 of 5`,
 	})
 
-	r.budgets.SetBudgets([]*budget.Spec{spentBudget("vendor", map[string]string{"name": "p0"})})
+	r.budgets.SetBudgets([]*budget.Spec{
+		spentBudget("a-share", map[string]string{"name": "p0"}, "alice"), spentBudget("vendor", map[string]string{"name": "p0"}),
+	})
 	r.settle()
 	const everybodys = "stopped for everybody by the Budget (default/)?vendor"
 	r.wantViews(map[string]string{
@@ -194,4 +207,33 @@ func TestStanding_APrincipalSeesNoOtherPrincipalAndNoSiteOfTheirs(t *testing.T) 
 			return err
 		})
 	}
+}
+
+func TestStanding_TheViewsOfALongListSayWhatTheyLeaveOut(t *testing.T) {
+	const proxies, sites = 2500, 5
+	r, _ := newStoppedGatewayRig(t)
+	for n := range proxies {
+		key := types.NamespacedName{Namespace: "default", Name: fmt.Sprint("an-entry-of-a-long-list-", n)}
+		r.fleet.Apply(&fleet.Proxy{
+			Key: key, UID: key.Name, Mode: v1alpha1.ModeExternal, Provisioned: true, HasNoStatus: true,
+			Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(1 + n)}, Tier: 1,
+		})
+		r.fleet.SetVerdict(key, fleet.Verdict{Subject: r.fleet.Get(key).Subject(), Health: fleet.Healthy})
+	}
+	// The operator lists the sites that it remembers, and each of them excludes every proxy.
+	var hosts []string
+	for n := range sites {
+		host := fmt.Sprintf("shop%d.test", n)
+		hosts = append(hosts, host)
+		r.memory.Treat(&gatewayapi.Treatment{Namespace: "default", Site: "all", Principal: host, Host: host, Refused: true}, time.Now())
+	}
+	r.sites.Set(site.NewIndex([]*site.Spec{{Namespace: "default", Name: "none", Hosts: hosts, BarredTiers: policy.Only(1)}}))
+
+	eventually.Succeeds(t, "epx status", func() error {
+		out, notes, _ := epx("status")
+		if !strings.Contains(out, "can use 0 of 2500 exits") || !strings.Contains(out, "No gateway has examined the exits of 1 site;") {
+			return errors.New(out + notes)
+		}
+		return nil
+	})
 }

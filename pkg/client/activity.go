@@ -142,7 +142,7 @@ type SiteExits struct {
 	// for any reason, as namespace/name.
 	Unusable []string `json:"unusable,omitempty"`
 	// Causes says, by the names in Unusable, why a proxy is passed over: tier (the Site's maxTier),
-	// budget, cooldown, refused, paused, resting or failing. Later releases may add values.
+	// budget, cooldown, refused, paused, resting, untested or failing. Later releases may add values.
 	Causes map[string]string `json:"causes,omitempty"`
 }
 

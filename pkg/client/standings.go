@@ -90,7 +90,9 @@ func (c *Client) Standings(ctx context.Context, q StandingsQuery) (all Standings
 		query.Set("namespace", q.Namespace)
 	}
 
-	a, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/standings", query: query}, http.StatusOK)
+	// Each gateway names up to 10,000 proxies, and the server counts as many sites.
+	const maxBytes = 64 << 20
+	a, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/standings", query: query, maxBytes: maxBytes}, http.StatusOK)
 	if err != nil {
 		return all, err
 	}

@@ -57,4 +57,7 @@ func (s *Status) printExits(w io.Writer) {
 	if more := len(sites) - mostSites; more > 0 {
 		fmt.Fprintln(w, "  "+output.Counted(more, "more site is", "more sites are"), "listed by epx get cooldowns")
 	}
+	if line := s.standings.Unchecked(); line != "" {
+		fmt.Fprintln(w, "  "+line)
+	}
 }

@@ -59,6 +59,8 @@ const (
 	SkipsRefused SkipCause = "refused"
 	SkipsPaused  SkipCause = "paused"
 	SkipsResting SkipCause = "resting"
+	// SkipsUntested is for an exit that the site has refused and not served since, and that a request may test now.
+	SkipsUntested SkipCause = "untested"
 	// SkipsFailing is for a proxy that has just failed, has forged a certificate, or has got a wrong page.
 	SkipsFailing SkipCause = "failing"
 )

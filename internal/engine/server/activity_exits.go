@@ -38,11 +38,23 @@ func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal
 	}
 
 	table := s.newStandingTable(principal, "")
-	s.askForStandings(ctx, principal, troubledFirst(rows), table)
-	for _, row := range rows {
-		if table.HasGatewaysView(row.Key) {
-			row.Exits = table.Exits(row.Key)
+	hosts := troubledFirst(rows)
+	s.askForStandings(ctx, principal, hosts, table)
+
+	// What holds for every site is repeated in each row, so the rows need a bound of their own.
+	byHost, names := map[string]*client.SiteExits{}, 0
+	for _, host := range hosts {
+		if !table.HasGatewaysView(host) {
+			continue
 		}
+		exits := table.Exits(host)
+		if names += len(exits.Unusable); names > gatewayapi.MaxStandings {
+			break
+		}
+		byHost[host] = exits
+	}
+	for _, row := range rows {
+		row.Exits = byHost[row.Key]
 	}
 }
 

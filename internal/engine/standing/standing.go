@@ -212,6 +212,7 @@ func (c *counter) count(host string, closed []int) client.SiteStanding {
 	}
 
 	site.Usable = site.Exits - site.LastChoices - site.InCooldown - site.Excluded
+	site.Unchecked = site.Unchecked && (site.Usable > 0 || host == gatewayapi.EveryHost)
 	return site
 }
 

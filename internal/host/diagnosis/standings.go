@@ -112,6 +112,20 @@ func (s Standings) Sentence(host string) string {
 		counted(site.Exits, "exit", "exits"), s.Reasons(host))
 }
 
+// Unchecked says how many sites may have more exits in cooldown than s shows, or is empty.
+func (s Standings) Unchecked() string {
+	n := 0
+	for _, site := range s.Sites {
+		if site.Unchecked && site.Target != "" {
+			n++
+		}
+	}
+	if n == 0 {
+		return ""
+	}
+	return "No gateway has examined the exits of " + counted(n, "site", "sites") + "; epx get cooldowns --target HOST asks about one"
+}
+
 // BudgetStop names the Budget of p and whom it stops, in words that can follow "is".
 func BudgetStop(p *client.ProxyStanding, shorten func(string) string) string {
 	const mostNamed = 3

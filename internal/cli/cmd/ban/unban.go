@@ -93,7 +93,7 @@ func (o *UnbanOptions) unban(ctx context.Context) error {
 
 	// The lists before and after show what has ended, because only the operator knows which hosts
 	// share a cooldown.
-	before, err := cooldownsOf(ctx, c, named)
+	before, err := o.cooldownsOf(ctx, c, named)
 	if err != nil {
 		return err
 	}
@@ -108,12 +108,17 @@ func (o *UnbanOptions) unban(ctx context.Context) error {
 		return err
 	}
 
-	after, err := cooldownsOf(ctx, c, named)
+	after, err := o.cooldownsOf(ctx, c, named)
 	if err != nil {
 		return err
 	}
 
-	fmt.Fprintf(o.Out, "Ended %s.\n", output.Counted(countEnded(before, after, o.target), "cooldown", "cooldowns"))
+	ended := countEnded(before, after, o.target)
+	text := output.Counted(ended[client.StandingCooldown], "cooldown", "cooldowns")
+	if n := ended[client.StandingLastChoice]; n > 0 {
+		text += " and " + output.Counted(n, "last choice", "last choices")
+	}
+	fmt.Fprintf(o.Out, "Ended %s.\n", text)
 	if o.target == "" {
 		return nil
 	}
@@ -130,33 +135,46 @@ func (o *UnbanOptions) unban(ctx context.Context) error {
 	return nil
 }
 
-type cooldownName struct{ namespace, proxy, target string }
+// cooldowns has the standing of each proxy, as namespace/name, with a target.
+type cooldowns map[cooldownName]string
 
-// countEnded counts the cooldowns for target that have ended. Those of other sites can end at the same
+type cooldownName struct{ proxy, target string }
+
+// countEnded counts by standing what has ended for target. The cooldowns of other sites can end at the same
 // time, so they are left out.
-func countEnded(before, after map[cooldownName]struct{}, target string) (ended int) {
-	covers := policy.Target{Host: target}.CoveredBy
-	for cd := range before {
-		_, remains := after[cd]
-		if !remains && (target == "" || cd.target != policy.EveryTarget && covers(cd.target)) {
-			ended++
+func countEnded(before, after cooldowns, target string) map[string]int {
+	ended, covers := map[string]int{}, policy.Target{Host: target}.CoveredBy
+	for cd, standing := range before {
+		if after[cd] == "" && (target == "" || cd.target != policy.EveryTarget && covers(cd.target)) {
+			ended[standing]++
 		}
 	}
 	return ended
 }
 
-// cooldownsOf returns the cooldowns of proxies, or of all proxies if that is nil.
-func cooldownsOf(ctx context.Context, c *factory.API, proxies []client.Proxy) (map[cooldownName]struct{}, error) {
-	all, err := c.CooldownsFor(ctx, "")
-	names := map[cooldownName]struct{}{}
-	for _, cd := range all {
-		if proxies == nil || slices.ContainsFunc(proxies, func(p client.Proxy) bool {
-			return p.Namespace == cd.Namespace && p.Name == cd.Name
-		}) {
-			names[cooldownName{cd.Namespace, cd.Name, cd.Target}] = struct{}{}
+// cooldownsOf returns the cooldowns and last choices of proxies, or of all proxies if that is nil.
+func (o *UnbanOptions) cooldownsOf(ctx context.Context, c *factory.API, proxies []client.Proxy) (cooldowns, error) {
+	found := cooldowns{}
+	add := func(proxy, target, standing string) {
+		if proxies == nil || slices.ContainsFunc(proxies, func(p client.Proxy) bool { return p.Namespace+"/"+p.Name == proxy }) {
+			found[cooldownName{proxy, target}] = standing
 		}
 	}
-	return names, err
+
+	all, err := c.CooldownsFor(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, cd := range all {
+		add(cd.Namespace+"/"+cd.Name, cd.Target, client.StandingCooldown)
+	}
+
+	// They only add to a count, so an error must not keep the user from the unban.
+	standings, _ := c.Standings(ctx, client.StandingsQuery{Site: o.target, Namespace: o.Namespace()})
+	for _, p := range diagnosis.NewStandings(standings, nil).AfterBlocks() {
+		add(p.Proxy, p.Target, p.Standing)
+	}
+	return found, nil
 }
 
 func clearProxies(ctx context.Context, c *factory.API, proxies []client.Proxy, target string) error {

@@ -109,7 +109,7 @@ func runCooldowns(ctx context.Context, o *CooldownsOptions) error {
 // resultWords has what has happened to an exit that the gateways pass over.
 var resultWords = map[gatewayapi.SkipCause]string{
 	gatewayapi.SkipsRefused: "blocked", gatewayapi.SkipsPaused: "blocked", gatewayapi.SkipsResting: "blocked",
-	gatewayapi.SkipsFailing: "failed",
+	gatewayapi.SkipsUntested: "blocked", gatewayapi.SkipsFailing: "failed",
 }
 
 // noteUnlisted says what else keeps target from its exits, and which sites the list may lack.
@@ -118,13 +118,7 @@ func noteUnlisted(w io.Writer, standings diagnosis.Standings, target string) {
 		fmt.Fprintln(w, output.Printable(standings.Sentence(target), "")+".")
 	}
 
-	unchecked := 0
-	for _, site := range standings.Sites {
-		if site.Unchecked && site.Target != "" {
-			unchecked++
-		}
-	}
-	if unchecked > 0 && target == "" {
-		fmt.Fprintf(w, "No gateway has examined %s; --target asks about one.\n", output.Counted(unchecked, "site", "sites"))
+	if line := standings.Unchecked(); line != "" && target == "" {
+		fmt.Fprintln(w, line+".")
 	}
 }

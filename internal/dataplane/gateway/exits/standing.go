@@ -37,6 +37,7 @@ const (
 	checking
 	vendorPaused
 	resting
+	testIsDue
 	unreliable
 	wrongPages
 	unproven
@@ -56,7 +57,7 @@ const (
 	// risky has the signs that the site will reject the request, or give it a wrong page.
 	risky = resting | unreliable | wrongPages
 	// fromSite has the rows that read candidates.atSite.
-	fromSite = heldBack | onTrial | risky | unproven
+	fromSite = heldBack | onTrial | testIsDue | risky | unproven
 )
 
 // Each use of an exit heeds its own set of obstacles.
@@ -168,6 +169,11 @@ var standingTable = []standingRow{
 	{resting, lastChoice, gatewayapi.SkipsResting, func(c *candidates, _ inventory.Exit) bool {
 		isNeeded := c.use == forQueueThatLacksExits && c.atSite.HasRested && len(c.request.rejections) == 0
 		return c.atSite.Rests && !isNeeded && !c.isWorthATry()
+	}},
+	// That rest is over, but the site has not served the exit since. The picker lets the next request test
+	// it, so only the views heed this row.
+	{testIsDue, lastChoice, gatewayapi.SkipsUntested, func(c *candidates, e inventory.Exit) bool {
+		return c.atSite.WasRefused || c.m.recall.AwaitsPage(c.crawlIn(e.Proxy.Spec.Namespace), e.Proxy.Spec.ID)
 	}},
 	// The exit has rarely or never worked, and a request that has been rejected must not test it.
 	{unreliable, lastChoice, "", func(c *candidates, _ inventory.Exit) bool {

@@ -67,7 +67,7 @@ func (r *standingReader) read(host string, requesters []string) (all []gatewayap
 	places := map[standingKey]int{}
 	for p := range m.view.Proxies() {
 		for _, s := range r.standingsOf(p, crawls) {
-			if r.general[p] == s.Cause {
+			if host != gatewayapi.EveryHost && r.general[p] == s.Cause {
 				continue
 			}
 			if host == gatewayapi.EveryHost && !s.OpenToOthers {
@@ -96,12 +96,15 @@ func (r *standingReader) standingsOf(p *inventory.Proxy, crawls []*candidates) (
 	isOpenToAny := false
 	for _, c := range crawls {
 		found := c.standing(anyExitOf(p), forViews, forTry)
-		isOpenToAny = isOpenToAny || found.access == open
 		if found.shownAs == "" || found.obstacle == inCooldown {
+			isOpenToAny = true
 			continue
 		}
 
 		s := r.describe(found, c, p)
+		if s.Budget != "" && len(s.Principals) == 0 { // The Budgets of single principals no longer matter.
+			return []gatewayapi.Standing{s}
+		}
 		isSame := func(other gatewayapi.Standing) bool { return other.Cause == s.Cause && other.Budget == s.Budget }
 		if i := slices.IndexFunc(all, isSame); i < 0 {
 			all = append(all, s)

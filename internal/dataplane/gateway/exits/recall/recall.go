@@ -141,6 +141,15 @@ func (t *Table) WouldTryLast(key gatewayapi.Crawl, id string, now time.Time) boo
 	return t.TriesLast(key, id, now)
 }
 
+// AwaitsPage reports whether an earlier crawl has found the proxy with that ID refused, and the present
+// crawl has got no page through it.
+func (t *Table) AwaitsPage(key gatewayapi.Crawl, id string) (awaits bool) {
+	if c := t.crawls[key]; c != nil {
+		_, awaits = c.places[id]
+	}
+	return awaits
+}
+
 // Served notes a page through the proxy with that ID, and reports whether an earlier crawl had found
 // it refused.
 func (t *Table) Served(key gatewayapi.Crawl, id string) (wasRefused bool) {

@@ -83,6 +83,8 @@ type Availability struct {
 	Untried bool
 	// Rests says that the exit should take a request only if no other can.
 	Rests bool
+	// WasRefused says that the exit rests or has rested, and has not been served since.
+	WasRefused bool
 	// HasRested says that a resting exit may be tried again by a request that lacks exits.
 	HasRested bool
 	// OnlyFor, unless it is empty, is the only principal that the exit is held back for. Another
@@ -125,6 +127,7 @@ func (s *Site) Availability(e Exit, now time.Time) Availability {
 	if g.awaitsNewExit(now) && !g.wasPaused { // No pause keeps retries from the old exits, but only the new one can help.
 		a.Unreliable = !e.Joined.After(g.boughtAt)
 	}
+	a.WasRefused = x.rejectionRun.rest.count > 0 && moment{s, now}.mayRest(x, x.rejectionRun.sign)
 	a.HasRested = a.Rests && now.Sub(x.rejectionRun.last) >= restIfNeeded
 
 	resume := s.resume(x, g, e, now)
