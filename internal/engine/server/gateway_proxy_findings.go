@@ -35,8 +35,8 @@ func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 		if ok && len(f.Proxy) <= maxNameBytes && isWord(string(f.Trait)) {
 			tries := min(max(f.Tries, 0), maxReportedCount)
 			findings = append(findings, proxyFinding{
-				proxyTrait: proxyTrait{proxy: key, trait: string(f.Trait)},
-				tries:      tries, failures: min(max(f.Failures, 0), tries), lastError: clipped(f.LastError, maxWordBytes),
+				proxy: key, trait: string(f.Trait),
+				tries: tries, failures: min(max(f.Failures, 0), tries), lastError: clipped(f.LastError, maxWordBytes),
 			})
 		}
 	}

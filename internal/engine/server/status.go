@@ -23,9 +23,10 @@ type statusView struct {
 }
 
 func (s *trafficRoutes) getStatus(x *exchange, r *http.Request) {
-	view := statusView{LeadingSince: s.o.LeadingSince().UTC().Truncate(time.Second), Gateways: s.presence.view()}
-	view.CutOffSince = s.o.CutOffSince().UTC().Truncate(time.Second)
-	view.Unreadable = s.unreadableFor(&x.principal)
+	view := statusView{
+		LeadingSince: s.o.LeadingSince().UTC().Truncate(time.Second), Gateways: s.presence.view(),
+		CutOffSince: s.o.CutOffSince().UTC().Truncate(time.Second), Unreadable: s.unreadableFor(&x.principal),
+	}
 	if s.o.Cluster != nil {
 		s.o.Cluster.describe(r.Context(), &x.principal, &view.ClusterStatus)
 	}

@@ -106,14 +106,20 @@ func (c *Console) clearCooldown(ctx context.Context, r *http.Request) (string, e
 		return "", err
 	}
 
-	text := "Unbanned " + c.labelOf(ctx, key) + "."
-	for cd, err := range c.o.API.Cooldowns(ctx, client.CooldownOptions{Namespace: key.Namespace, Name: key.Name, Target: target}) {
-		if err == nil {
-			text += " It remains in cooldown for " + cmp.Or(cd.Target, "all sites") + "."
-		}
-		break
+	done := "Unbanned " + c.labelOf(ctx, key) + "."
+	left, err := collect(c.o.API.Cooldowns(ctx, client.CooldownOptions{Namespace: key.Namespace, Name: key.Name, Target: target}), nil)
+	if len(left) > 0 {
+		return done + " It remains in cooldown for " + cmp.Or(left[0].Target, "all sites") + ".", nil
 	}
-	return text, nil
+	return done, afterUnban(err)
+}
+
+// afterUnban describes the error of reading what remains. err can be nil.
+func afterUnban(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New("the unban has worked, but the remaining cooldowns cannot be read: " + err.Error())
 }
 
 // unban does what epx unban --target does.
@@ -124,13 +130,10 @@ func (c *Console) unban(ctx context.Context, r *http.Request) (string, error) {
 	}
 
 	left, err := c.readStandings(ctx, host)
-	switch sentence := left.Sentence(host); {
-	case err != nil:
-		return "Lifted the blocks of " + host + ", but cannot tell which cooldowns remain: " + err.Error(), nil
-	case sentence != "":
+	if sentence := left.Sentence(host); sentence != "" {
 		return "Lifted the blocks of this site, but " + sentence + ".", nil
 	}
-	return "Unbanned all exits for " + host + ".", nil
+	return "Unbanned all exits for " + host + ".", afterUnban(err)
 }
 
 // labelOf returns how the user knows a proxy.
