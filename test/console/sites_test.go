@@ -108,7 +108,7 @@ func (b *browser) followBlockedSite() {
 
 	b.do(chromedp.EmulateViewport(375, 800))
 	for _, page := range [][3]string{
-		{"/", "#attention", "budget acme all of 0.0001 is spent"}, {"/providers", "#vendors", "acme default Budget spent rotating 1 4 per GB"},
+		{"/", "#attention", "budget acme all of 0.0001 is spent"}, {"/providers", "#vendors", "acme default Budget spent stopped for everybody by the Budget acme rotating 1 4 per GB"},
 		{"/sites", "#sites", "5/s"}, {"/sites/shop.example", "#groups", "acme proxy Budget spent"}, {"/costs?period=month", "#bill", "shop.example"},
 	} {
 		b.visit(page[0])

@@ -125,7 +125,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 	}
 
 	x.shows("/sites", "shop.example 1 of 3 100 – 0% 40% 1.50",
-		"per exit, learned", "205 MB 2 0.8200", "shop.example pool/own crawl 5h")
+		"per exit, learned", "205 MB 0.8200", "shop.example pool/own crawl 5h")
 	x.shows("/sites/news.example", "25% of the requests to news.example fail.",
 		"Not inspected 30, Failed 10", "Only inspected requests show this")
 	x.shows("/sites/quiet.example", "Usable exits 3 of 3", "No exit is in use", "no such request")
