@@ -119,9 +119,8 @@ func EchoExit(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w,
 // Proxy runs a forward proxy on l.
 func Proxy(t testing.TB, l net.Listener, config forwardproxy.Config) *forwardproxy.Server {
 	t.Helper()
-	// On a busy machine, the default timeouts would close connections that a test still counts on.
+	// On a busy machine, the default timeout would close connections that a test still counts on.
 	config.IdleTimeout = cmp.Or(config.IdleTimeout, time.Hour)
-	config.HeaderTimeout = cmp.Or(config.HeaderTimeout, 5*time.Minute)
 	s, err := forwardproxy.New(config)
 	if err != nil {
 		t.Fatal(err)
