@@ -153,11 +153,16 @@ var noProxyName = regexp.MustCompile(`^(\*?\.)?([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.
 
 // isNoProxyEntry reports whether clients understand e. The chart's teams.checkEntries has the same rule.
 func isNoProxyEntry(e string) bool {
+	// A zone can have any character, such as the comma that separates the entries.
+	if hasZone := strings.Contains(e, "%"); hasZone || len(e) > 255 {
+		return false
+	}
+
 	_, errAddr := netip.ParseAddr(strings.Trim(e, "[]"))
 	_, errPort := netip.ParseAddrPort(e)
 	_, errRange := netip.ParsePrefix(e)
-	// A zone can have any character, such as the comma that separates the entries.
-	return len(e) <= 255 && !strings.Contains(e, "%") && (errAddr == nil || errPort == nil || errRange == nil || noProxyName.MatchString(e))
+	isAddressOrRange := errAddr == nil || errPort == nil || errRange == nil
+	return isAddressOrRange || noProxyName.MatchString(e)
 }
 
 func checkNoProxy(entries []string) error {
