@@ -82,6 +82,9 @@ func statusShowsABlockedCrawl(u *user) {
 	for _, text := range []string{"! " + host + " blocks the pool de", "blocks every address of the pool de"} {
 		u.expect(0, text, "top", "--site", host)
 	}
+	if text := u.epx("get", "cooldowns", "--target", host, "-o", "json"); strings.Contains(text, `"until"`) {
+		u.t.Errorf("the block of a whole pool has banned single exits: %s", text)
+	}
 	u.expect(0, "Ended ", "unban", "--target", host)
 	eventually.True(u.t, "the block ending", func() bool {
 		var s status
